@@ -1,8 +1,11 @@
+import { createHash } from "node:crypto";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import type { ConnectionArgs, ProxyConnectionArgs } from "pulumi-mke";
+import { utils } from "ssh2";
 import { caFingerprint } from "../../../provider/adapters/host/probe";
 import type { Simulation } from "../../world/sim";
 import { mark, memberIds, type Recording, settleMachines } from "./recording";
+import { resourceOf, SCENES } from "./scenes";
 
 /** Marks of an object that Pulumi made of a secret, and the field that holds its value as JSON when it was decrypted. */
 const SIGNATURE = "4dabf18193072939515e22adb298388d";
@@ -67,12 +70,21 @@ export function fit(sim: Simulation, recording: Recording, state: Deployment): D
 }
 
 function changeFor(sim: Simulation, recording: Recording, state: Deployment): Change {
-    const { connection, clusterId, caFingerprint: fingerprint } = outputsIn(state, "c1");
+    const {
+        connection,
+        clusterId,
+        caFingerprint: fingerprint,
+    } = outputsIn(state, resourceOf(SCENES[recording.scene], "c1"));
     const today = sim.connectionArgs("c1");
     const whole = new Map<unknown, string | number>([
         [connection.privateKey, today.privateKey],
         [connection.proxy.port, today.proxy?.port ?? 0],
     ]);
+    const scene = SCENES[recording.scene];
+    for (const name of Object.keys(scene.status)) {
+        const { hostKey } = outputsIn(state, resourceOf(scene, name));
+        if (hostKey) whole.set(hostKey, hostKeyFingerprint(sim.find(name).hostKey));
+    }
     const members = memberIds(sim);
     const parts = [
         [String(clusterId), sim.cluster.id],
@@ -84,4 +96,10 @@ function changeFor(sim: Simulation, recording: Recording, state: Deployment): Ch
         if (replaced !== undefined || typeof leaf === "number") return replaced ?? leaf;
         return parts.reduce((text, [before, after]) => text.replaceAll(before, after), leaf);
     };
+}
+
+function hostKeyFingerprint(privateKey: string): string {
+    const key = utils.parseKey(privateKey);
+    if (key instanceof Error) throw key;
+    return `SHA256:${createHash("sha256").update(key.getPublicSSH()).digest("base64").replace(/=+$/, "")}`;
 }

@@ -6,7 +6,7 @@ import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
 import { recordingOf, writeRecording } from "./recording";
-import { programOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
+import { programOf, resourceOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
 
 async function record(pulumi: string, release: string, name: SceneName): Promise<string> {
     const scene: Scene = SCENES[name];
@@ -15,7 +15,7 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
     try {
         await play(scene, sim, engine);
         for (const [resource, status] of Object.entries(scene.status)) {
-            const found = (await engine.outputsOf(resource))["status"];
+            const found = (await engine.outputsOf(resourceOf(scene, resource)))["status"];
             if (found !== status) throw new Error(`${name}: ${resource} is ${String(found)}, expected ${status}`);
         }
         return writeRecording(recordingOf(sim, release, name, await engine.encryptedState()));

@@ -4,12 +4,19 @@ import type { Deployment } from "@pulumi/pulumi/automation";
 import { k0sProgram, RESOURCES, type Simulation } from "../../world/sim";
 import { versionOfProgram } from "../../world/sim/model/k0s-program";
 import { root } from "../../world/support/root";
-import type { SceneName } from "./scenes";
+import { CUSTOM, type SceneName } from "./scenes";
 
 const FOLDER = join(root, "test", "scenes", "states");
 /** What a removal looks at or takes away outside k0s's data directory. */
 const MARKER = "/etc/pulumi-mke/node.json";
-const KEPT_FILES = [MARKER, "/etc/k0s/k0s.yaml"];
+const KEPT_FILES = [
+    MARKER,
+    "/etc/k0s/k0s.yaml",
+    "/etc/pulumi-mke/k0s.env",
+    "/etc/systemd/system/k0scontroller.service.d/pulumi-mke.conf",
+    "/etc/systemd/system/k0sworker.service.d/pulumi-mke.conf",
+    ...Object.keys(CUSTOM.files),
+];
 const K0S_PATH = "/usr/local/bin/k0s";
 
 /** A state as a release wrote it, and what there was of machines and Nodes, so that they can be set up again. */

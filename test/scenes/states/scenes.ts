@@ -1,5 +1,5 @@
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { type ConnectionArgs, MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
+import { type ConnectionArgs, MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import { type Simulation, startSimulation } from "../../world/sim";
 
 /** Machines of every scene, by their names in the simulation; c1 is the first controller. */
@@ -20,20 +20,40 @@ export interface Scene {
     readonly stopped: readonly Machine[];
     /** `status` of each resource in the recorded state. */
     readonly status: Readonly<Partial<Record<Machine, string>>>;
+    /** Declares the nodes through components: host lists with all defaults, or host records with the components' options. */
+    readonly components?: "lists" | "records";
+    /** Gives every node except c1 the inputs in `CUSTOM`. */
+    readonly isCustomized?: true;
 }
+
+export const CUSTOM = {
+    files: { "/etc/example/agent.conf": { content: "level = 1\n" } },
+    environment: { HTTPS_PROXY: "http://proxy.example:3128", NO_PROXY: "10.0.0.0/8" },
+    hooks: {
+        beforeAdd: ["echo before add"],
+        afterAdd: ["echo after add"],
+        beforeRemove: ["echo before remove"],
+        afterRemove: ["echo after remove"],
+    },
+} as const;
+
+const JOINED = {
+    controllers: ["c1", "c2", "c3"],
+    workers: ["w1"],
+    half: [],
+    stopped: [],
+    status: { c1: "ready", c2: "ready", c3: "ready", w1: "ready" },
+} as const;
 
 /**
  * What is recorded of each release. Never change a scene of a release that was recorded: its program must stay what it was.
  * Add another one instead.
  */
 export const SCENES = {
-    joined: {
-        controllers: ["c1", "c2", "c3"],
-        workers: ["w1"],
-        half: [],
-        stopped: [],
-        status: { c1: "ready", c2: "ready", c3: "ready", w1: "ready" },
-    },
+    joined: JOINED,
+    "component-lists": { ...JOINED, components: "lists" },
+    "component-records": { ...JOINED, components: "records" },
+    customized: { ...JOINED, isCustomized: true },
     degraded: {
         controllers: ["c1"],
         workers: ["w1"],
@@ -51,6 +71,13 @@ export const SCENES = {
 } as const satisfies Readonly<Record<string, Scene>>;
 
 export type SceneName = keyof typeof SCENES;
+
+/** Name of the resource that manages a machine in this scene. */
+export function resourceOf({ components }: Scene, machine: string): string {
+    if (components === undefined) return machine;
+    const key = components === "lists" ? MACHINES[machine as Machine] : machine;
+    return `${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
+}
 
 /** Machines of which none but c1 belongs to the cluster; `machineIds`: those they had when the state was recorded. */
 export async function startMachines(machineIds: Readonly<Partial<Record<string, string>>> = {}): Promise<Simulation> {
@@ -77,10 +104,12 @@ const CLUSTERS = {
  * first and goes last.
  */
 export function programOf(
-    { controllers, workers }: Scene,
+    scene: Scene,
     connection: ConnectionArgs,
     form: keyof typeof CLUSTERS = "recorded",
 ): PulumiFn {
+    if (scene.components !== undefined) return componentProgram(scene, connection);
+    const { controllers, workers, isCustomized = false } = scene;
     const hosts = (["c1", "c2", "c3"] as const).map((name) => MACHINES[name]);
     const common = (name: Machine) => ({
         host: MACHINES[name],
@@ -88,6 +117,7 @@ export function programOf(
         cluster: CLUSTERS[form](hosts, connection),
         preflight: { os: false, minDiskMiB: false as const },
         timeouts: { connect: 60 },
+        ...(isCustomized && name !== "c1" && CUSTOM),
     });
     return () => {
         const first = new MkeControllerNode("c1", { ...common("c1"), onLastController: "reset" });
@@ -98,6 +128,25 @@ export function programOf(
         for (const name of workers) {
             new MkeWorkerNode(name, { ...common(name), labels: { zone: "a" }, drain: { timeout: 60 } }, options);
         }
+        return Promise.resolve();
+    };
+}
+
+function componentProgram({ controllers, workers, components }: Scene, connection: ConnectionArgs): PulumiFn {
+    const isRecords = components === "records";
+    const common = (names: readonly Machine[]) => ({
+        hosts: isRecords
+            ? Object.fromEntries(names.map((name) => [name, MACHINES[name]]))
+            : names.map((name) => MACHINES[name]),
+        connection,
+        preflight: { os: false, minDiskMiB: false as const },
+    });
+    return () => {
+        const { cluster } = new MkeControlPlane("controller", {
+            ...common(controllers),
+            ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
+        });
+        new MkeWorkerPool("worker", { ...common(workers), cluster, ...(isRecords && { maxUnavailable: "25%" }) });
         return Promise.resolve();
     };
 }

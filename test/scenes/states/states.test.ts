@@ -11,7 +11,7 @@ import { TIME_LIMIT } from "../e2e/scene";
 import { root } from "../../world/support/root";
 import { fit, outputsIn } from "./fit";
 import { memberIds, readRecording, type Recording, releases } from "./recording";
-import { programOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
+import { CUSTOM, programOf, resourceOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
 
 const pulumi = findPulumi();
 if (pulumi === undefined) {
@@ -55,25 +55,27 @@ if (pulumi === undefined) {
             for (const name of sceneNames) {
                 const scene: Scene = SCENES[name];
                 const troubled = Object.values(scene.status).filter((status) => status !== "ready").length;
-                const resources = scene.controllers.length + scene.workers.length;
+                const components = scene.components === undefined ? 0 : 2;
+                const resources = scene.controllers.length + scene.workers.length + components;
                 const isLong = name === "joined" && release === newest ? "" : " @long";
 
                 it(`is no reason to touch a node that is ready (${name})`, async () => {
                     const state = await takeOver(readRecording(release, name));
                     for (const [resource, status] of Object.entries(scene.status)) {
-                        assert.equal(outputsIn(state, resource)["status"], status);
+                        assert.equal(outputsIn(state, resourceOf(scene, resource))["status"], status);
                     }
-                    const { connection } = outputsIn(state, "c1");
+                    const { connection } = outputsIn(state, resourceOf(scene, "c1"));
                     const update = troubled === 0 ? {} : { update: troubled };
-                    for (const form of ["recorded", "short"] as const) {
+                    for (const form of components === 0 ? (["recorded", "short"] as const) : (["recorded"] as const)) {
                         const changes = await engine?.preview(programOf(scene, connection, form));
                         assert.deepEqual(changes, { same: 1 + resources - troubled, ...update }, form);
                     }
                 });
 
-                it(`can be refreshed, which finds what was there, and destroyed (${name})${isLong}`, async () => {
+                it(`can be refreshed, which finds what was there, and destroyed as its inputs allow (${name})${isLong}`, async () => {
                     const { sim, engine } = await setUp(name);
-                    const found = () => Promise.all(Object.keys(scene.status).map((each) => engine.outputsOf(each)));
+                    const found = () =>
+                        Promise.all(Object.keys(scene.status).map((each) => engine.outputsOf(resourceOf(scene, each))));
                     const before = await found();
                     // Pulumi counts a node with drift as an update, also where nothing new was found.
                     const update = troubled === 0 ? {} : { update: troubled };
@@ -85,17 +87,28 @@ if (pulumi === undefined) {
                         assert.deepEqual((await engine.up(short)).changes, { same: 1 + resources });
                         assert.deepEqual(await found(), before);
                     }
+                    if (scene.components === "lists") {
+                        await assert.rejects(engine.destroy(), /minControllers|onDestroy/);
+                        assert.deepEqual(sim.memberNames(), [...scene.controllers]);
+                        return;
+                    }
                     await engine.destroy();
+                    if (scene.isCustomized === true) assert.match(engine.output.join(""), /w1: .*afterRemove/);
                     for (const host of sim.hosts) {
                         assert.equal(host.units.installed, undefined, `${host.name} still runs k0s`);
-                        for (const path of ["/etc/pulumi-mke", "/etc/k0s", "/var/lib/k0s"]) {
+                        for (const path of [
+                            "/etc/pulumi-mke",
+                            "/etc/k0s",
+                            "/var/lib/k0s",
+                            ...Object.keys(CUSTOM.files),
+                        ]) {
                             assert.ok(!host.files.exists(path), `${path} is left on ${host.name}`);
                         }
                     }
                 });
 
                 if (troubled === 0) continue;
-                it(`is brought to ready by the next up (${name})`, async () => {
+                it(`is brought to ready by the next up (${name})${release === newest ? "" : " @long"}`, async () => {
                     const { sim, engine, program } = await setUp(name);
                     assert.equal((await engine.up(program)).changes["update"], troubled);
                     for (const resource of Object.keys(scene.status)) {
