@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "mocha";
+import { describe, it } from "mocha";
+import { complaintsAbout } from "../../docs/compiler";
 import { skipWithout } from "../../world/support/real-parts";
 import { root } from "../../world/support/root";
+import { asProgram } from "./guide-program";
 import { describeEngine } from "./scene";
 
 const PROJECT = `name: mke
@@ -31,6 +33,31 @@ const w1 = new mke.MkeWorkerNode("w1", { cluster, host: "10.77.0.12", connection
 export const worker = w1.nodeName;
 `;
 
+// Shared by all tests below, so that the test that needs the language host cannot go stale while it is skipped.
+const UNKNOWN_INPUT = /'drains' does not exist in type 'MkeWorkerNodeArgs'/;
+const JOINED = /w1: waiting for the Node … w1 is Ready after [\d.]+ s/;
+const RELABELLED = /w1: will be updated: labels\.zone changed/;
+const REPAIRED = /w1: will be updated: k0sworker is not running; labels\.zone changed/;
+
+describe("a program with a misspelled input", () => {
+    it("is rejected by the compiler", () => {
+        assert.match(complaintsAbout(new Map([["index.ts", program("drains: {}")]])).join(""), UNKNOWN_INPUT);
+    });
+});
+
+describeEngine("a program without the language host", (start) => {
+    it("logs its progress and the reasons for an update", async () => {
+        const { sim, engine } = await start(["w1"]);
+        const inZone = (zone: string) => asProgram(program(`labels: { zone: "${zone}" }`), {});
+        await engine.configure({ "mke:privateKey": sim.privateKey, "mke:port": String(sim.bastion.port) });
+        await engine.up(inZone("a"));
+        await engine.preview(inZone("b"));
+        sim.find("w1").stopService();
+        await engine.up(inZone("b"), { refresh: true });
+        for (const line of [JOINED, RELABELLED, REPAIRED]) assert.match(engine.output.join(""), line);
+    });
+});
+
 describeEngine("a project on disk (where pulumi-language-nodejs is beside the CLI)", (start) => {
     it("is checked by the compiler, previewed with reasons, carried out and destroyed, and shows no key", async function () {
         skipWithout(this, "pulumi-language-nodejs");
@@ -53,19 +80,19 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
 
         write("index.ts", program("drains: {}"));
         assert.notEqual(await pulumi("preview --non-interactive"), 0);
-        assert.match(said.at(-1) ?? "", /'drains' does not exist in type 'NodeArgs'/);
+        assert.match(said.at(-1) ?? "", UNKNOWN_INPUT);
 
         write("index.ts", program('labels: { zone: "a" }'));
         assert.equal(await pulumi("up --yes --non-interactive"), 0, said.at(-1));
-        assert.match(said.at(-1) ?? "", /w1: waiting for the Node … w1 is Ready after [\d.]+ s/);
+        assert.match(said.at(-1) ?? "", JOINED);
         assert.equal((await engine.shell("pulumi stack output worker")).stdout.trim(), "w1");
 
         write("index.ts", program('labels: { zone: "b" }'));
         assert.equal(await pulumi("preview --non-interactive --diff"), 0, said.at(-1));
-        assert.match(said.at(-1) ?? "", /w1: will be updated: labels\.zone changed/);
+        assert.match(said.at(-1) ?? "", RELABELLED);
         sim.find("w1").stopService();
         assert.equal(await pulumi("up --refresh --yes --non-interactive"), 0, said.at(-1));
-        assert.match(said.at(-1) ?? "", /w1: will be updated: k0sworker is not running; labels\.zone changed/);
+        assert.match(said.at(-1) ?? "", REPAIRED);
 
         const key = sim.privateKey.split("\n")[1] ?? "";
         assert.ok(key.length > 20);
