@@ -8,7 +8,7 @@
 set -euo pipefail
 [ $# -eq 1 ] || { sed -n 2,7p "$0"; exit 2; }
 VERSION=${PULUMI_VERSION:-3.274.1}
-NODE_MODULES=${NODE_MODULES:-$(cd "$(dirname "$0")/../.." && pwd)/node_modules}
+NODE_MODULES=${NODE_MODULES:-$(cd "$(dirname "$0")/../../.." && pwd)/node_modules}
 mkdir -p "$1"
 OUT=$(cd "$1" && pwd)
 say() { echo "build-pulumi: $*" >&2; }
