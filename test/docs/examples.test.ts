@@ -37,6 +37,8 @@ describe("examples", () => {
             assert.deepEqual([project.name, project.runtime], [name, "nodejs"]);
             const imported = [...textOf(name, "index.ts").matchAll(/ from "(?<from>[^"]+)";$/gm)];
             const needed = new Set(["@pulumi/pulumi", ...imported.map(({ groups }) => groups?.["from"] ?? "")]);
+            // Installed from a tarball or git: a dependency by name would install whatever the npm registry has under that name.
+            assert.ok(needed.delete("pulumi-mke"));
             assert.deepEqual(Object.keys(manifest.dependencies), [...needed].sort());
         });
     }
