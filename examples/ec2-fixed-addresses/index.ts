@@ -11,11 +11,14 @@ export const { members, drift } = new MkeControlPlane("controller", {
     machine: (name, options, privateIp) => {
         const args = {
             ami: config.require("ami"),
-            instanceType: "m6i.xlarge",
+            instanceType: config.get("controllerType") ?? "m6i.xlarge",
             subnetId: config.require("subnet"),
             keyName: config.require("keyName"),
+            vpcSecurityGroupIds: [config.require("securityGroup")],
             privateIp,
         };
-        return { triggers: [new aws.ec2.Instance(name, args, options).id] };
+        // EC2 applies these changes by stopping the instance, without waiting for etcd to recover in between.
+        const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
+        return { triggers: [new aws.ec2.Instance(name, args, { ...options, replaceOnChanges }).id] };
     },
 });

@@ -1,33 +1,36 @@
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
-import { type MakeMachine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type Machine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 
 const config = new pulumi.Config();
 const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
 
-const instances =
-    (instanceType: string): MakeMachine =>
-    (name, options) => {
-        const args = {
-            ami: config.require("ami"),
-            instanceType,
-            subnetId: config.require("subnet"),
-            keyName: config.require("keyName"),
-            vpcSecurityGroupIds: [config.require("securityGroup")],
-        };
-        return { host: new aws.ec2.Instance(name, args, options).privateIp };
+function instance(name: string, instanceType: string, options: pulumi.CustomResourceOptions): Machine {
+    const args = {
+        ami: config.require("ami"),
+        instanceType,
+        subnetId: config.require("subnet"),
+        keyName: config.require("keyName"),
+        vpcSecurityGroupIds: [config.require("securityGroup")],
     };
+    return { host: new aws.ec2.Instance(name, args, options).privateIp };
+}
+
+// EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
+const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 
 const controlPlane = new MkeControlPlane("controller", {
     connection,
     hosts: ["a", "b", "c"],
-    machine: instances("m6i.xlarge"),
+    machine: (name, options) =>
+        instance(name, config.get("controllerType") ?? "m6i.xlarge", { ...options, replaceOnChanges }),
 });
 const workers = new MkeWorkerPool("worker", {
     cluster: controlPlane.cluster,
     connection,
     hosts: ["a", "b"],
-    machine: instances("m6i.2xlarge"),
+    // Each worker has its own size, so that workers can be resized one at a time and keep their disks.
+    machine: (name, options, key) => instance(name, config.get(`workerType-${key}`) ?? "m6i.2xlarge", options),
 });
 
 export const { members } = controlPlane;

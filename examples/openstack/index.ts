@@ -1,6 +1,6 @@
 import * as openstack from "@pulumi/openstack";
 import * as pulumi from "@pulumi/pulumi";
-import { type MakeMachine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type Machine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 
 const config = new pulumi.Config();
 const privateKey = config.requireSecret("privateKey");
@@ -12,15 +12,31 @@ const bastion = {
 };
 const connection = { user: "ubuntu", privateKey, proxy: bastion };
 
-const machine: MakeMachine = (name, options) => {
+// OpenStack applies these changes in place, to all servers at once. A rebuild erases the disk; a resize reboots the server.
+const REBUILDS = ["imageName", "imageId", "personalities"];
+const RESIZES = ["flavorName", "flavorId"];
+
+function server(name: string, flavorName: string, options: pulumi.CustomResourceOptions): Machine {
     const args = {
         imageName: config.require("image"),
-        flavorName: config.require("flavor"),
+        flavorName,
         keyPair: config.require("keyPair"),
         networks: [{ name: config.require("network") }],
     };
     return { host: new openstack.compute.Instance(name, args, options).accessIpV4 };
-};
+}
 
-const { cluster } = new MkeControlPlane("controller", { connection, hosts: ["a", "b", "c"], machine });
-new MkeWorkerPool("worker", { cluster, connection, hosts: ["a", "b"], machine });
+const { cluster } = new MkeControlPlane("controller", {
+    connection,
+    hosts: ["a", "b", "c"],
+    machine: (name, options) =>
+        server(name, config.require("controllerFlavor"), { ...options, replaceOnChanges: [...REBUILDS, ...RESIZES] }),
+});
+new MkeWorkerPool("worker", {
+    cluster,
+    connection,
+    hosts: ["a", "b"],
+    // Each worker has its own size, so that workers can be resized one at a time and keep their disks.
+    machine: (name, options, key) =>
+        server(name, config.require(`workerFlavor-${key}`), { ...options, replaceOnChanges: REBUILDS }),
+});

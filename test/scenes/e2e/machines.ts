@@ -21,6 +21,8 @@ interface Refused {
 export class Cloud {
     /** Machines that were ended, each with what k0s or we had left on it. */
     readonly ended: { readonly name: string; readonly left: readonly string[] }[] = [];
+    /** IDs of the instances that were updated in place, which a real cloud does by rebooting or rebuilding them. */
+    readonly disrupted: string[] = [];
     /** Nothing can be made while it is. */
     isFull = false;
     private readonly instances = new Map<string, SimHost>();
@@ -38,7 +40,7 @@ export class Cloud {
             const [, action = "", what = ""] = (request.url ?? "").split("/");
             // A connection that is kept may close just when the next request is sent.
             response.setHeader("connection", "close");
-            response.end(JSON.stringify(action === "make" ? cloud.make(what) : cloud.end(what)));
+            response.end(JSON.stringify(cloud[action as "make" | "disrupt" | "end"](what)));
         });
         const cloud: Cloud = new Cloud(sim, server, first, onMade);
         await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -79,6 +81,11 @@ export class Cloud {
         return host;
     }
 
+    private disrupt(id: string): object {
+        this.disrupted.push(id);
+        return {};
+    }
+
     private end(id: string): object {
         const host = this.instances.get(id);
         if (host === undefined) throw new Error(`there is no instance ${id}`);
@@ -100,12 +107,21 @@ interface MachineInputs {
     readonly image: string;
     /** Default: a new one for each instance. */
     readonly address?: string;
+    /** Inputs that the real providers update in place, under their real names so that `replaceOnChanges` applies. */
+    readonly instanceType?: string | undefined;
+    readonly imageName?: string;
+    readonly flavorName?: string;
 }
 
 /** Its methods are stored as text: they may use nothing but what Node has. */
 const machineProvider: pulumi.dynamic.ResourceProvider<MachineInputs & Partial<Made>, MachineInputs & Partial<Made>> = {
     async diff(_id, olds, news) {
-        return { changes: olds.image !== news.image, replaces: olds.image === news.image ? [] : ["image"] };
+        // An empty result lets the engine compare the inputs.
+        return olds.image === news.image ? {} : { changes: true, replaces: ["image"] };
+    },
+    async update(id, olds) {
+        await fetch(`${olds.cloud}/disrupt/${id}`, { method: "POST" });
+        return { outs: olds };
     },
     async create(inputs) {
         const answer = await fetch(`${inputs.cloud}/make/${inputs.address ?? ""}`, { method: "POST" });
@@ -136,8 +152,12 @@ export function ec2InstancesOf(cloud: string): new (...args: Ec2InstanceParamete
             return this.address;
         }
 
-        constructor(...[name, { ami, privateIp }, options]: Ec2InstanceParameters) {
-            super(name, { cloud, image: ami ?? "", ...(privateIp !== undefined && { address: privateIp }) }, options);
+        constructor(...[name, { ami, instanceType, privateIp }, options]: Ec2InstanceParameters) {
+            super(
+                name,
+                { cloud, image: ami ?? "", instanceType, ...(privateIp !== undefined && { address: privateIp }) },
+                options,
+            );
         }
     };
 }
@@ -151,14 +171,14 @@ export function openstackInstancesOf(cloud: string): new (...args: OpenstackInst
             return this.address;
         }
 
-        constructor(...[name, { imageName }, options]: OpenstackInstanceParameters) {
-            super(name, { cloud, image: imageName }, options);
+        constructor(...[name, { imageName, flavorName }, options]: OpenstackInstanceParameters) {
+            super(name, { cloud, image: "", imageName, flavorName }, options);
         }
     };
 }
 
 type OpenstackInstanceParameters = [
     name: string,
-    args: { readonly imageName: string },
+    args: { readonly imageName: string; readonly flavorName: string },
     options?: pulumi.CustomResourceOptions,
 ];

@@ -14,12 +14,13 @@ describeEngine("the examples with machines of a cloud", (start) => {
         engine.configure({
             ...{ "mke:ami": image, "mke:image": image, "mke:privateKey": sim.privateKey },
             ...{ "mke:subnet": "subnet", "mke:keyName": "key", "mke:securityGroup": "group" },
-            ...{ "mke:flavor": "large", "mke:keyPair": "key", "mke:network": "private" },
+            ...{ "mke:controllerFlavor": "large", "mke:workerFlavor-a": "large", "mke:workerFlavor-b": "large" },
+            ...{ "mke:keyPair": "key", "mke:network": "private" },
             ...{ "mke:bastion": sim.bastion.host, "mke:bastionPort": String(sim.bastion.port) },
         });
 
     for (const example of ["ec2", "openstack"]) {
-        it(`${example} begins with the first controller, and replaces all machines, new ones first @long`, async () => {
+        it(`${example} begins with the first controller, replaces machines for a new image or controller size, and resizes one worker in place @long`, async () => {
             const scene = await start([]);
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
@@ -40,6 +41,15 @@ describeEngine("the examples with machines of a cloud", (start) => {
                 cloud.ended.map(({ left }) => left),
                 [[], [], [], [], []],
             );
+
+            await engine.configure({ "mke:workerType-a": "huge", "mke:workerFlavor-a": "huge" });
+            const { changes } = await engine.up(program);
+            assert.deepEqual([changes["update"], changes["replace"], cloud.disrupted.length], [1, undefined, 1]);
+
+            await engine.configure({ "mke:controllerType": "huge", "mke:controllerFlavor": "huge" });
+            await engine.up(program);
+            assert.deepEqual(voters.slice(6), [4, 5, 6, 5, 4, 3]);
+            assert.deepEqual([cloud.ended.length, cloud.disrupted.length], [8, 1]);
         });
     }
 
@@ -57,5 +67,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         await engine.up(program);
         assert.deepEqual(voters, [2, 3, 2, 3, 2, 3]);
         assert.equal(cloud.ended.length, 3);
+        await engine.configure({ "mke:controllerType": "huge" });
+        assert.equal((await engine.preview(program))["replace"], 6);
     });
 });
