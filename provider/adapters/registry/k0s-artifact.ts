@@ -6,12 +6,13 @@ import { type Tree, treeOf } from "../tree";
 import { extractFile } from "./archive";
 import type { Registry } from "./client";
 import type { ArtifactReference } from "./reference";
+import { detectFormat } from "./blob-format";
 
 /** The layer of an artifact that is, or holds, the k0s program. */
 export interface K0sLayer {
     readonly digest: string;
     readonly size: number;
-    /** `tar`: an archive with a file named `k0s`, compressed or not. */
+    /** Assumed if the content has no known signature. A plain tar media type is oras's default and implies nothing. */
     readonly form: "file" | "tar";
 }
 
@@ -77,7 +78,7 @@ function chooseLayer(layers: readonly Tree[]): K0sLayer {
     if (!SHA256.test(digest)) throw unusable(`its layer has the digest ${JSON.stringify(digest)}, which is no sha256`);
     if (mediaType.includes("zstd")) throw unusable(`its layer is a ${mediaType}; gzip and plain files are understood`);
     if (!Number.isSafeInteger(size)) throw unusable("its layer does not say its size");
-    return { digest, size: size as number, form: /\btar\b/.test(mediaType) ? "tar" : "file" };
+    return { digest, size: size as number, form: /\btar[+.]gzip\b/.test(mediaType) ? "tar" : "file" };
 }
 
 /** Opens the program. Of an archive nothing counts until all of it has been compared with its digest. */
@@ -87,8 +88,14 @@ export async function openK0s(
     layer: K0sLayer,
     deadline: Deadline,
 ): Promise<K0sProgram> {
-    const blob = await registry.blob(repository, layer.digest, deadline);
-    if (layer.form === "tar") return { content: programInArchive(blob, layer.digest) };
+    const { format = layer.form, content: blob } = await detectFormat(
+        await registry.blob(repository, layer.digest, deadline),
+    );
+    if (format === "zstd") {
+        blob.destroy();
+        throw unusable("its layer is compressed with zstd; only gzip and plain files are supported");
+    }
+    if (format === "tar") return { content: programInArchive(blob, layer.digest) };
     return { content: blob, size: layer.size, sha256: layer.digest.slice("sha256:".length) };
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { ApiError, RefusedError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
@@ -86,6 +87,19 @@ describe("k0s from a registry", () => {
         const made = world(given(), "archive");
         await stageBinary(made.operation);
         assert.deepEqual(made.arrived, [PROGRAM.toString()]);
+    });
+
+    it("is recognised by its content, whatever the media type", async () => {
+        const binary = Buffer.from(`\x7fELF${"k0s".repeat(50_000)}`);
+        const archive = tarball({ k0s: binary });
+        for (const mediaType of ["application/vnd.oci.image.layer.v1.tar", "application/octet-stream"]) {
+            for (const content of [binary, archive, gunzipSync(archive)]) {
+                await server.push("oras", artifact({ content, mediaType, title: "k0s" }));
+                const made = world(given(), "oras");
+                await stageBinary(made.operation);
+                assert.ok(made.arrived[0] === binary.toString(), `${content.length} bytes as ${mediaType}`);
+            }
+        }
     });
 
     it("is read with login and authority from MkeConfig where that names the registry", async () => {

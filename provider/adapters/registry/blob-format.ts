@@ -1,0 +1,40 @@
+import { Readable } from "node:stream";
+
+const SIGNATURES = [
+    { format: "file", offset: 0, magic: "\x7fELF" },
+    { format: "tar", offset: 0, magic: "\x1f\x8b" },
+    { format: "zstd", offset: 0, magic: "\x28\xb5\x2f\xfd" },
+    { format: "tar", offset: 257, magic: "ustar" },
+] as const;
+const HEAD_BYTES = Math.max(...SIGNATURES.map(({ offset, magic }) => offset + magic.length));
+
+interface Detected {
+    /** `tar` includes gzip. Undefined if no signature matches. */
+    readonly format: (typeof SIGNATURES)[number]["format"] | undefined;
+    /** The whole blob. Destroying this stream destroys the source. */
+    readonly content: Readable;
+}
+
+/** Detects a blob's format from its first bytes: `oras push` labels every file as a tar archive by default. */
+export async function detectFormat(blob: Readable): Promise<Detected> {
+    const chunks = blob[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
+    let head = Buffer.alloc(0);
+    while (head.length < HEAD_BYTES) {
+        const next = await chunks.next();
+        if (next.done === true) break;
+        head = Buffer.concat([head, next.value]);
+    }
+    async function* whole(): AsyncGenerator<Buffer> {
+        yield head;
+        yield* chunks;
+    }
+    const content = Readable.from(whole(), { objectMode: false });
+    // The generator cannot be interrupted while it waits for a stalled source.
+    const destroy = content._destroy.bind(content);
+    content._destroy = (error, done) => {
+        blob.destroy();
+        destroy(error, done);
+    };
+    const text = head.toString("latin1", 0, HEAD_BYTES);
+    return { format: SIGNATURES.find(({ offset, magic }) => text.startsWith(magic, offset))?.format, content };
+}
