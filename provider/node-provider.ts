@@ -10,6 +10,7 @@ import type { Bag } from "./model/bag";
 import type { NodeOutputs } from "./state/outputs";
 import { toldOnce } from "./basics/told-once";
 import type { Run } from "./run/run";
+import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
 
 /** What the operations on a real machine offer. The bags are Pulumi's own and carry `__provider` besides. */
 export interface Operations {
@@ -58,8 +59,9 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             : { id: found, props: load.state().encodeOutputs(props) };
     };
     return {
-        async check(_olds, news) {
-            return load.check().check(kind, news);
+        async check(olds, news) {
+            const { inputs, failures } = load.check().check(kind, news);
+            return { inputs, failures: [...failures, ...versionFailures(olds, inputs)] };
         },
 
         async diff(_id, olds, news) {
@@ -69,7 +71,9 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             for (const owner of [olds["owner"], news["owner"]]) {
                 run.permissions.remember(kind, withLogins({ ...news, owner }));
             }
-            return load.diff().diff(olds, news);
+            const result = load.diff().diff(olds, news);
+            requireInstallableSuccessor(olds, news, result);
+            return result;
         },
 
         async create(inputs) {

@@ -265,8 +265,8 @@ describe("deciding a rebuild", () => {
     it("takes nothing out that could not come back: not below the oldest k0s, nor onto a host that pre-flight refuses", () => {
         assert.equal(decide({}).kind, "remove");
         const { installPath } = scene().operation.inputs.k0s;
-        const old = refused(decide({ k0s: { installPath, version: "v1.33.9+k0s.0" } }));
-        assert.match(old.what, /^it cannot be added again: k0s v1\.33\.9/);
+        const old = refused(decide({ k0s: { installPath, version: "v1.31.9+k0s.0" } }));
+        assert.match(old.what, /^it cannot be added again: k0s v1\.31\.9/);
         assert.equal(old.topic, "version-mismatch");
         const weak = situation({
             ...gone,

@@ -2,6 +2,7 @@ import type { MkeConfigObject, PlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
+import { minorOf, unsupportedVersion } from "../../model/k0s-version";
 
 /** What the comparison is made on. */
 export interface Versions {
@@ -22,7 +23,7 @@ export interface Versions {
 const ENDED_PLANS = new Set(["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"]);
 
 /** Control plane nodes say which MKE version they are at (docs.mirantis.com, "Obtain the version of the current cluster"). */
-const MKE_VERSION_LABEL = "mke/version";
+export const MKE_VERSION_LABEL = "mke/version";
 const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
 const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
@@ -43,19 +44,10 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
     return plans.filter(({ state }) => !ENDED_PLANS.has(state));
 }
 
-/** Older ones differ in what joins and leaves depend on (README, "Requirements"); nodes that run them are still looked after. */
-const OLDEST = { major: 1, minor: 34 } as const;
-
 /** A controller joins with the cluster's own version; a worker's may be older, by minor version also never newer. */
 export function installProblems(installs: NonNullable<Versions["installs"]>, clusters: string): string[] {
-    const own = minorOf(installs.version);
-    const isTooOld =
-        own !== undefined && (own.major < OLDEST.major || (own.major === OLDEST.major && own.minor < OLDEST.minor));
-    if (isTooOld) {
-        const oldest = `${OLDEST.major}.${OLDEST.minor}`;
-        return [`k0s ${installs.version} would be installed, and new nodes need ${oldest} or newer`];
-    }
-    return differenceFrom(clusters, installs);
+    const unsupported = unsupportedVersion(installs.version);
+    return unsupported === undefined ? differenceFrom(clusters, installs) : [unsupported];
 }
 
 function differenceFrom(clusters: string, { kind, version }: NonNullable<Versions["installs"]>): string[] {
@@ -68,11 +60,6 @@ function differenceFrom(clusters: string, { kind, version }: NonNullable<Version
     }
     const isNewer = own.major > theirs.major || (own.major === theirs.major && own.minor > theirs.minor);
     return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusters}`] : [];
-}
-
-function minorOf(version: string): { readonly major: number; readonly minor: number } | undefined {
-    const parts = /^v?(\d+)\.(\d+)\./.exec(version);
-    return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]) };
 }
 
 function describePlan({ name, state }: PlanObject): string {

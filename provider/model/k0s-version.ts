@@ -1,0 +1,19 @@
+/** The oldest k0s that is installed on a new node (MKE 4.1). Existing nodes of older versions are still managed. */
+const OLDEST_MINOR = 32;
+
+export function minorOf(version: string): { readonly major: number; readonly minor: number } | undefined {
+    const parts = /^v?(\d+)\.(\d+)\./.exec(version);
+    return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]) };
+}
+
+/** Whether the version precedes `1.<minor>`. False if it cannot be parsed. */
+export function isBeforeMinor(version: string, minor: number): boolean {
+    const own = minorOf(version);
+    return own !== undefined && (own.major < 1 || (own.major === 1 && own.minor < minor));
+}
+
+/** Why this version cannot be installed, or undefined if it can. */
+export function unsupportedVersion(version: string): string | undefined {
+    if (!isBeforeMinor(version, OLDEST_MINOR)) return undefined;
+    return `k0s ${version} would be installed, and new nodes need 1.${OLDEST_MINOR} or newer`;
+}

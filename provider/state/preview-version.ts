@@ -1,0 +1,48 @@
+/** Version checks that need no connection, so that a preview fails before a replacement deletes anything. */
+import { RefusedError } from "../basics/errors";
+import type { Problem } from "../inputs/shape";
+import { type Bag, bagOf, textOf, UNKNOWN } from "../model/bag";
+import { unsupportedVersion } from "../model/k0s-version";
+import type { DiffResult } from "./diff";
+
+/** For `check`. `k0s.version` has no effect on a node that is in the state or can only be adopted. */
+export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
+    if (olds["host"] !== undefined || adopt === "required" || adopt === UNKNOWN) return [];
+    const { version } = bagOf(k0s);
+    const problem = typeof version === "string" ? unsupportedVersion(version) : undefined;
+    if (problem === undefined) return [];
+    const reason = `is not supported: ${problem}. To adopt an existing node of this version, set adopt: "required"`;
+    return [{ property: "k0s.version", reason }];
+}
+
+/** For `diff`. Throws if the node is to be replaced and its successor's version would be refused. */
+export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResult): void {
+    if (diff.replaces.length === 0 || news["k0s"] === UNKNOWN) return;
+    if (news["adopt"] === "required" && !diff.deleteBeforeReplace) return;
+    const running = olds["k0sVersion"];
+    const version = bagOf(news["k0s"])["version"] ?? running;
+    if (typeof version !== "string" || version === UNKNOWN) return;
+    const refusal = (what: string, advice: string): RefusedError =>
+        new RefusedError({
+            stage: "planning the replacement",
+            host: textOf(olds["host"]),
+            what,
+            advice: `The node was not changed. ${advice}`,
+            topic: "version-mismatch",
+        });
+    const unsupported = unsupportedVersion(version);
+    if (unsupported !== undefined) {
+        throw refusal(
+            unsupported,
+            "Upgrade the cluster if necessary, then set `k0s.version` to the controllers' version.",
+        );
+    }
+    // A worker's version does not reveal the cluster's, and an unreachable node's may be out of date.
+    const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
+    if (diff.deleteBeforeReplace && isComparable && typeof running === "string" && version !== running) {
+        throw refusal(
+            `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${running}`,
+            "Correct or remove `k0s.version`. If the cluster was upgraded, run `pulumi refresh` first.",
+        );
+    }
+}
