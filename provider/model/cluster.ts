@@ -84,6 +84,12 @@ export interface NodeObject {
     readonly ready: boolean;
     /** When Ready last changed, milliseconds since 1970; 0 where unknown. */
     readonly readySince: number;
+    /** The kubelet's own explanation. Absent if the Node is Ready, or if the kubelet has stopped reporting. */
+    readonly notReadyReason?: string;
+    /** Unique names from `status.volumesAttached`; absent if there are none. */
+    readonly volumesAttached?: readonly string[];
+    /** Absent if there are none. */
+    readonly finalizers?: readonly string[];
     readonly unschedulable: boolean;
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */

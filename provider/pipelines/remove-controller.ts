@@ -9,10 +9,10 @@ import {
     deleteControllerLeases,
     deleteControlNode,
     deleteEtcdMember,
-    deleteNode,
     deleteRenamed,
     waitUntilMarkedLeft,
 } from "../stages/membership/delete-objects";
+import { deleteNode } from "../stages/node/delete-node";
 import { KubeletWatch } from "../stages/node/kubelet-watch";
 import { tellEtcdLeftovers } from "../stages/files/configuration-notes";
 import { leaveById, leaveBySpec, moveLeadership, proveLeft, waitUntilLeft } from "../stages/membership/leave-etcd";

@@ -1,7 +1,8 @@
 import type { RemovePlan } from "../decide/plans/plan";
 import type { OperationRecord } from "../model/host";
 import { runAfterRemove, runBeforeRemove, skippedHooks } from "../stages/hooks";
-import { deleteNode } from "../stages/membership/delete-objects";
+import { deleteNode } from "../stages/node/delete-node";
+import { waitForDetach } from "../stages/node/volumes";
 import { MkeError, reasonOf } from "../basics/errors";
 import { cordonNode, drainNode, undoCordon, withFate } from "../stages/node/drain-node";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
@@ -83,6 +84,7 @@ export async function drain(operation: Operation, watch?: KubeletWatch): Promise
         await cordonNode(operation);
         try {
             await drainNode(operation, { turn, watch });
+            await waitForDetach(operation, { turn, watch });
         } catch (error) {
             throw error instanceof MkeError ? await giveBack(operation, error) : error;
         }

@@ -47,6 +47,7 @@ describe("removing a controller", () => {
             "recording the operation",
             "cordoning",
             "draining",
+            "waiting for volumes to detach",
             "moving etcd leadership",
             "leaving etcd",
             "deleting the EtcdMember",

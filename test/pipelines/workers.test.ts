@@ -112,11 +112,13 @@ describe("removing a worker", () => {
             "kube setUnschedulable w1 true",
             "lock prove",
             "kube podsOn w1",
+            "kube node w1",
             "lock prove",
             "w1 service disable worker",
             "w1 service stop worker",
             "lock prove",
             "kube deleteNode w1 uid-node-w1",
+            "kube node w1",
             "lock prove",
             "w1 reset /var/lib/k0s",
             "lock prove",
@@ -226,7 +228,7 @@ describe("removing a worker", () => {
             return result;
         };
         await remove({ ...world, operation: { ...world.operation, whileAway } });
-        assert.equal(during.at(-1), "kube deleteNode w1 uid-node-w1");
+        assert.deepEqual(during.slice(-2), ["kube deleteNode w1 uid-node-w1", "kube node w1"]);
         assert.ok(during.includes("lock record remove"));
         during.length = 0;
         await remove({ ...world, operation: { ...world.operation, whileAway } }, { node: undefined });
@@ -247,7 +249,7 @@ describe("removing a worker", () => {
                 },
             };
             await remove({ ...world, operation });
-            assert.deepEqual(during, enabled ? ["cordoning", "draining"] : []);
+            assert.deepEqual(during, enabled ? ["cordoning", "draining", "waiting for volumes to detach"] : []);
         }
     });
 });

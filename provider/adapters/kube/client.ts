@@ -13,6 +13,7 @@ import type { Annotations, EtcdMemberPatch, Eviction, Kube, LeaseObject, NewLeas
 import { MkeClient } from "./mke";
 import { nodeConfigInForce, ownServer, type Server } from "./own-server";
 import { leaseJson, microTime, parseControlNode, parseEtcdMember, parseLease, parseNode, parsePod } from "./parse";
+import { StorageClient } from "./storage";
 import { KubeTransport } from "./transport";
 
 const NODES = "/api/v1/nodes";
@@ -24,6 +25,7 @@ const CONTROL_NODES: CustomKind = { group: "autopilot.k0sproject.io", version: "
 /** Of the API's own, those whose models would lose something, or are not needed. */
 const LEASES: CustomKind = { group: "coordination.k8s.io", version: "v1", plural: "leases" };
 const CRDS: CustomKind = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" };
+const DYNAMIC_CONFIG = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 
 const NOT_FOUND = 404;
@@ -65,11 +67,13 @@ export function openKube(via: HostView, credentials: KubeCredentials, options: K
 class KubeClient implements Kube {
     private readonly calls: Calls;
     readonly mke: MkeClient;
+    readonly storage: StorageClient;
     readonly certificates: CertificateClient;
 
     constructor(private readonly transport: KubeTransport) {
         this.calls = new Calls(transport);
         this.mke = new MkeClient(this.calls);
+        this.storage = new StorageClient(this.calls);
         this.certificates = new CertificateClient(this.calls, transport.address);
     }
 
@@ -168,6 +172,10 @@ class KubeClient implements Kube {
             if (eviction === undefined) throw error;
             return eviction;
         }
+    }
+
+    async dynamicConfig(): Promise<unknown> {
+        return this.calls.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG)) as unknown);
     }
 
     /** No object where the CRD is not installed (yet). */

@@ -38,9 +38,14 @@ export function kubeError(
         stage: "asking the Kubernetes API",
         host,
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
-        advice: status === 401 || status === 403 ? ADVICE_FORBIDDEN : undefined,
+        advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,
     };
     return new KubeError(details, status, reason, causes);
+}
+
+/** Admission control also responds with 403; only the authorizer names the user. */
+function rejectsCredentials(status: number, reason: string): boolean {
+    return status === 401 || (status === 403 && /User ".*" cannot /.test(reason));
 }
 
 /** 408, 429 and all of 5xx pass by themselves (etcd without a leader answers 500). */

@@ -33,6 +33,10 @@ export interface Kube {
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
     /** By the policy API. */
     evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction>;
+    readonly storage: KubeStorage;
+
+    /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
+    dynamicConfig(): Promise<unknown>;
 
     etcdMembers(): Promise<readonly EtcdMemberObject[]>;
     /** Sets `spec.leave` and annotations in one patch; only while it is still the object with that UID. */
@@ -59,6 +63,19 @@ export interface Kube {
     readonly certificates: KubeCertificates;
 
     close(): void;
+}
+
+/** Read-only: pulumi-mke never detaches a volume. */
+export interface KubeStorage {
+    attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]>;
+    /** Name of the PersistentVolume bound to a claim; undefined if the claim is missing or unbound. */
+    volumeOfClaim(namespace: string, claim: string): Promise<string | undefined>;
+}
+
+export interface VolumeAttachment {
+    readonly name: string;
+    /** undefined for a volume that is defined inline in a pod. */
+    readonly persistentVolume: string | undefined;
 }
 
 export interface KubeCertificates {
@@ -101,6 +118,11 @@ export interface PodObject {
     readonly phase: string;
     /** Kind of the controlling owner, e.g. `DaemonSet`; undefined for a bare pod. */
     readonly ownerKind: string | undefined;
+    readonly ownerUid?: string;
+    /** The scheduler may place the pod on a cordoned Node. */
+    readonly toleratesCordon?: true;
+    /** Names of its PersistentVolumeClaims; absent if there are none. */
+    readonly claims?: readonly string[];
     /** Static pods, mirrored by the kubelet (annotation `kubernetes.io/config.mirror`). */
     readonly mirror: boolean;
     readonly deleting: boolean;

@@ -13,6 +13,7 @@ import type { LeaseObject, NewLease, PodObject } from "./index";
 const JOINED = ["True", "False", "Unknown"] as const;
 
 const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
+const CORDON_TAINT = "node.kubernetes.io/unschedulable";
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
 /** The parsers take JSON as it came, and throw an UnreadableError where it is no object of that kind. */
@@ -34,8 +35,23 @@ export const parseNode: Parser<NodeObject> = (json) => {
         annotations: metadata.map("annotations"),
         taints: spec.list("taints").map(parseTaint),
         resourceVersion: metadata.text("resourceVersion") ?? "",
+        ...defined({
+            notReadyReason: notReadyReasonOf(ready),
+            volumesAttached: nonEmpty(status.list("volumesAttached").map((volume) => volume.needed("name"))),
+            finalizers: nonEmpty(metadata.texts("finalizers")),
+        }),
     };
 };
+
+/** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet is silent. */
+function notReadyReasonOf(ready: Fields | undefined): string | undefined {
+    if (ready?.text("status") !== "False") return undefined;
+    return ready.text("message") ?? ready.text("reason") ?? "no reason given";
+}
+
+function nonEmpty(items: readonly string[]): readonly string[] | undefined {
+    return items.length === 0 ? undefined : items;
+}
 
 /** An object's message is its condition's: `status.message` outlives what it speaks of (observed.md 3). */
 export const parseEtcdMember: Parser<EtcdMemberObject> = (json) => {
@@ -76,8 +92,26 @@ export const parsePod: Parser<PodObject> = (json) => {
         mirror: metadata.map("annotations")[MIRROR_ANNOTATION] !== undefined,
         deleting: metadata.time("deletionTimestamp") !== undefined,
         finalizers: metadata.texts("finalizers"),
+        ...defined({ ownerUid: owner?.text("uid"), claims: nonEmpty(claimsOf(pod)) }),
+        ...(pod.inner("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
     };
 };
+
+/** The claim of a generic ephemeral volume is named after the pod and the volume. */
+function claimsOf(pod: Fields): string[] {
+    const volumes = pod.inner("spec").list("volumes");
+    return volumes.flatMap((volume) =>
+        volume.has("ephemeral")
+            ? `${pod.inner("metadata").needed("name")}-${volume.needed("name")}`
+            : (volume.inner("persistentVolumeClaim").text("claimName") ?? []),
+    );
+}
+
+/** An empty key or effect matches every taint. */
+function toleratesCordon(toleration: Fields): boolean {
+    const matches = (field: string, value: string): boolean => ["", value].includes(toleration.text(field) ?? "");
+    return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule");
+}
 
 /** A Lease without a holder has holder "". Its times have microseconds: without them, every renewal would conflict. */
 export const parseLease: Parser<LeaseObject> = (json) => {

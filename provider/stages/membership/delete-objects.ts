@@ -1,13 +1,7 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
 import { shareAddress } from "../../model/addresses";
-import {
-    type ControlNodeObject,
-    type EtcdMemberObject,
-    type Member,
-    memberIdToHex,
-    type NodeObject,
-} from "../../model/cluster";
+import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { type Leaver, leasesLeftBy } from "../../decide/state/controller-lease";
 import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
 import { NODE_LEASES } from "../../cluster/cluster-view";
@@ -110,15 +104,6 @@ async function proveGone({ cluster, inputs }: Operation, { name, memberId }: Etc
         topic: "leave-in-progress",
     });
 }
-
-export const deleteNode = stage(
-    "deleting the Node",
-    COMMAND_SECONDS,
-    async ({ cluster }: Operation, node: NodeObject) => {
-        await cluster.kube.deleteNode(node.name, node.uid);
-        return node.name;
-    },
-);
 
 /** k0s never deletes it, and a stale one stops later controller updates (observed.md 9). */
 export const deleteControlNode = stage(

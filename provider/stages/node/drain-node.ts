@@ -1,6 +1,7 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { type MkeError, RefusedError, TimeoutError, withAdvice } from "../../basics/errors";
+import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
@@ -59,7 +60,7 @@ export const undoCordon = stage(
         const node = await operation.cluster.kube.node(operation.nodeName);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return fate("stays as somebody else cordoned it");
         // Its kubelet is gone, stopped by the removal itself perhaps: nothing would run there.
-        if (!node.ready) return fate("stays cordoned, because it is NotReady");
+        if (!hasWorkingKubelet(node)) return fate("stays cordoned, because it is NotReady");
         await schedulable(operation);
         return fate("is schedulable again, because the removal stopped there");
     },
@@ -93,17 +94,21 @@ export interface DrainConditions {
 export const drainNode = stage(
     STAGE,
     ({ drain }) => drain.timeout,
-    async (operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline) => {
-        try {
-            return await evictAll(operation, { turn, watch }, deadline);
-        } catch (error) {
-            if (error instanceof TimeoutError && operation.inputs.drain.onFailure === "continue") {
-                return withWarning(`not complete, going on (drain.onFailure is continue): ${error.details.what}`);
-            }
-            throw error;
-        }
-    },
+    (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
+        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline)),
 );
+
+/** Applies `drain.onFailure` to a wait that times out. */
+export async function withDrainPolicy({ inputs }: Operation, wait: () => Promise<Outcome>): Promise<Outcome> {
+    try {
+        return await wait();
+    } catch (error) {
+        if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
+        return withWarning(
+            `warning: drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
+        );
+    }
+}
 
 async function evictAll(operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline): Promise<Outcome> {
     const { cluster, nodeName, inputs, held } = operation;
@@ -112,7 +117,7 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
         await turn.prove();
     };
     const drain = new Drain(cluster.kube, nodeName, inputs.drain.gracePeriod, prove);
-    return waitFor<string>({
+    return waitFor<Outcome>({
         stage: STAGE,
         host: nodeName,
         deadline,

@@ -3,6 +3,8 @@ import type { Look } from "../../basics/deadline";
 import { isWobble } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
+import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { type Outcome, withWarning } from "../stage";
 
 /**
  * Pods that are evicted at once. Thousands would stand in front of every other call to this API server, also those that renew our
@@ -17,7 +19,10 @@ interface Tried {
 
 /** One drain, round by round: evicts what is still there and looks what holds it. */
 export class Drain {
-    private readonly seen = new Set<string>();
+    /** UIDs of the pods to evict. */
+    private readonly selected = new Set<string>();
+    /** Owners of pods that arrived during the drain; undefined stands for bare pods. */
+    private readonly lateOwners = new Set<string | undefined>();
 
     constructor(
         private readonly kube: Kube,
@@ -28,21 +33,40 @@ export class Drain {
         private readonly prove: () => Promise<void>,
     ) {}
 
-    async round(): Promise<Look<string>> {
+    async round(): Promise<Look<Outcome>> {
         const all = await this.kube.podsOn(this.nodeName);
-        const pods = all.filter(mustGo);
-        pods.forEach((pod) => this.seen.add(pod.uid));
+        const { pods, returned } = this.select(all.filter(mustGo));
         const lost = await this.lostWithTheirKubelet(pods);
-        if (pods.length === lost.length) return { done: this.outcome(lost) };
+        if (pods.length === lost.length) return { done: this.outcome(lost, returned) };
         const tried = await this.evictEach(pods.filter((pod) => !pod.deleting));
         const mirrors = all.filter(({ mirror }) => mirror).map((pod) => ({ pod, what: "mirror pods, left alone" }));
         return { seen: describe(pods, [...holdsOf(pods, lost, tried), ...mirrors]) };
     }
 
-    private outcome(lost: readonly PodObject[]): string {
-        const evicted = `${counted(this.seen.size, "pod")} evicted`;
-        if (lost.length === 0) return evicted;
-        return `${evicted}; not waited for, because the kubelet is unreachable: ${names(lost.map((pod) => ({ pod })))}`;
+    /**
+     * Selects every pod of the first round, as kubectl does. A later pod may have raced with the cordon, so it is evicted too,
+     * unless it would only come back: it tolerates the cordon, or its owner has bypassed the cordon before (`spec.nodeName`).
+     */
+    private select(present: readonly PodObject[]): { pods: PodObject[]; returned: PodObject[] } {
+        const isSelected = ({ uid }: PodObject): boolean => this.selected.has(uid);
+        const isFirstRound = this.selected.size === 0;
+        const arrived = present.filter((pod) => !isSelected(pod));
+        for (const { uid, toleratesCordon, ownerUid } of arrived) {
+            const wouldReturn = toleratesCordon === true || this.lateOwners.has(ownerUid);
+            if (isFirstRound || !wouldReturn) this.selected.add(uid);
+        }
+        if (!isFirstRound) arrived.forEach(({ ownerUid }) => this.lateOwners.add(ownerUid));
+        return { pods: present.filter(isSelected), returned: present.filter((pod) => !isSelected(pod)) };
+    }
+
+    private outcome(lost: readonly PodObject[], returned: readonly PodObject[]): Outcome {
+        const clause = (what: string, pods: readonly PodObject[]): string =>
+            pods.length === 0 ? "" : `; ${what}: ${names(pods.map((pod) => ({ pod })))}`;
+        const evicted = `${counted(this.selected.size, "pod")} evicted`;
+        const left =
+            clause("not waited for, because the kubelet is unreachable", lost) +
+            clause("recreated on the cordoned node and left to stop with it", returned);
+        return left === "" ? evicted : withWarning(`warning: ${evicted}${left}`);
     }
 
     /**
@@ -53,7 +77,7 @@ export class Drain {
         const ending = pods.filter((pod) => pod.deleting);
         if (ending.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
-        const isAway = node === undefined || (!node.ready && !isWobble(node, this.kube.now()));
+        const isAway = node === undefined || (!hasWorkingKubelet(node) && !isWobble(node, this.kube.now()));
         return isAway ? ending : [];
     }
 

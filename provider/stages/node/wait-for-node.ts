@@ -1,4 +1,5 @@
 import { type Deadline, type Look, waitFor, type WaitOptions } from "../../basics/deadline";
+import { describeNotReady } from "../../decide/state/readiness";
 import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
@@ -54,7 +55,7 @@ async function lookForNode(operation: HostOperation, deadline: Deadline): Promis
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
         return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
-    return node.ready ? { done: node } : { seen: `Node ${node.name} is NotReady` };
+    return node.ready ? { done: node } : { seen: describeNotReady(node) };
 }
 
 /** A wait would only end with its limit. A host without a service tells nothing of the name that it will have. */

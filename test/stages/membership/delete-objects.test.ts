@@ -5,9 +5,9 @@ import {
     deleteControllerLeases,
     deleteControlNode,
     deleteEtcdMember,
-    deleteNode,
     waitUntilMarkedLeft,
 } from "../../../provider/stages/membership/delete-objects";
+import { deleteNode } from "../../../provider/stages/node/delete-node";
 import type { Outcome } from "../../../provider/stages/stage";
 import { controlNode, etcdMember, memberId, node } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -116,6 +116,7 @@ describe("the other objects of a node", () => {
         assert.equal(await endOf(world, (operation) => deleteControlNode(operation, controlNode("c3"))), "c3");
         assert.deepEqual(world.calls, [
             "kube deleteNode c3 uid-node-c3",
+            "kube node c3",
             "kube deleteControlNode c3 uid-controlnode-c3",
         ]);
     });

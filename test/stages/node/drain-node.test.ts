@@ -141,6 +141,30 @@ describe("draining a node", () => {
         assert.deepEqual(evictions(world), ["kube evict shop/web as it says", "kube evict shop/bare as it says"]);
     });
 
+    for (const [how, traits, expected] of [
+        ["tolerates the cordon", { toleratesCordon: true }, 1],
+        ["bypasses the scheduler", {}, 2],
+    ] as const) {
+        it(`finishes with a warning when a pod that ${how} keeps returning`, async () => {
+            const operator = (index: number): PodObject =>
+                pod(`operator-${index}`, { ownerUid: "operator", ...traits });
+            const evict = async (): Promise<Eviction> => {
+                world.kube.pods = [operator(evictions(world).length)];
+                return "accepted";
+            };
+            const world: Scene = draining([operator(0)], {}, { evict });
+            assert.match(warningOf(await drain(world, 5)), new RegExp(`recreated .*: shop/operator-${expected}$`));
+            assert.equal(evictions(world).length, expected);
+        });
+    }
+
+    it("waits for pods on a Node that is NotReady only for lack of a CNI", async () => {
+        const world = draining([pod("web", { deleting: true })]);
+        const notReadyReason = "container runtime network not ready";
+        world.kube.nodes = [node("c3", { ready: false, readySince: NOW - 61_000, notReadyReason })];
+        await assert.rejects(drain(world, 0), /ending: shop\/web/);
+    });
+
     it("has nothing to evict on an empty node", async () => {
         assert.equal(await drain(draining([]), 0), "0 pods evicted");
     });
@@ -240,8 +264,8 @@ describe("draining a node", () => {
         assert.ok(c1 && c2);
         world.kube.nodes = [c1, c2, node("c3", { ready: false, readySince: NOW - 61_000 })];
         assert.equal(
-            await drain(world, 0),
-            "2 pods evicted; not waited for, because the kubelet is unreachable: shop/web, shop/db",
+            warningOf(await drain(world, 0)),
+            "warning: 2 pods evicted; not waited for, because the kubelet is unreachable: shop/web, shop/db",
         );
         world.kube.nodes = [c1, c2, node("c3", { ready: false, readySince: NOW - 30_000 })];
         await assert.rejects(drain(world, 0), /ending: shop\/web, shop\/db/);
@@ -274,7 +298,7 @@ describe("draining a node", () => {
         const world = draining([pod("db")], { onFailure: "continue" }, { evict: blocked });
         assert.match(
             warningOf(await drain(world, 0)),
-            /^not complete, going on \(drain\.onFailure is continue\): .*held by a disruption budget: shop\/db/,
+            /^warning: drain incomplete, removing the node anyway \(drain\.onFailure is continue\): .*held by a disruption budget: shop\/db/,
         );
     });
 

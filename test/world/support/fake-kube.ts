@@ -64,6 +64,8 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         deleteEtcdMember: async (_name, uid) => void (objects.etcdMembers = without(objects.etcdMembers, uid)),
         controlNodes: async () => objects.controlNodes,
         deleteControlNode: async (_name, uid) => void (objects.controlNodes = without(objects.controlNodes, uid)),
+        storage: { attachmentsOn: async () => [], volumeOfClaim: async () => undefined },
+        dynamicConfig: async () => undefined,
         hasMke: async () => false,
         mke: fakeMke(calls, objects.mke ?? {}),
         certificates: { issue: () => Promise.reject(new Error("this fake signs nothing")) },

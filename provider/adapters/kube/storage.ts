@@ -1,0 +1,30 @@
+import type { Calls, CustomKind } from "./calls";
+import { Fields } from "./fields";
+import type { KubeStorage, VolumeAttachment } from "./index";
+
+const ATTACHMENTS: CustomKind = { group: "storage.k8s.io", version: "v1", plural: "volumeattachments" };
+
+export class StorageClient implements KubeStorage {
+    constructor(private readonly calls: Calls) {}
+
+    /** VolumeAttachments have no field selector for the Node, so all of them are listed. */
+    async attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]> {
+        const all = await this.calls.listCustom(ATTACHMENTS, parseAttachment);
+        return all.filter(({ node }) => node === nodeName).map(({ attachment }) => attachment);
+    }
+
+    async volumeOfClaim(namespace: string, name: string): Promise<string | undefined> {
+        const claim = await this.calls.find(({ core }) =>
+            core.readNamespacedPersistentVolumeClaim({ namespace, name }),
+        );
+        return claim?.spec?.volumeName;
+    }
+}
+
+function parseAttachment(json: unknown): { readonly node: string; readonly attachment: VolumeAttachment } {
+    const object = Fields.of(json);
+    const spec = object.inner("spec");
+    const name = object.inner("metadata").needed("name");
+    const persistentVolume = spec.inner("source").text("persistentVolumeName");
+    return { node: spec.needed("nodeName"), attachment: { name, persistentVolume } };
+}

@@ -1,0 +1,50 @@
+import { createHash } from "node:crypto";
+import type { NodeObject } from "../../model/cluster";
+
+export interface AttachedVolume {
+    /** The PersistentVolume if it is known, otherwise the name in the Node's status. */
+    readonly name: string;
+    /** Its VolumeAttachment; only CSI volumes have one. */
+    readonly attachment?: string;
+}
+
+/**
+ * Merges the two records of a Node's volumes. Both are needed: a volume leaves the Node's status before its detach starts,
+ * and its VolumeAttachment is deleted only when the detach has finished.
+ */
+export function attachedVolumes(
+    { name: nodeName, volumesAttached = [] }: Pick<NodeObject, "name" | "volumesAttached">,
+    attachments: readonly { readonly name: string; readonly persistentVolume: string | undefined }[],
+): AttachedVolume[] {
+    const hasAttachment = (volume: string): boolean => {
+        const expected = attachmentName(volume, nodeName);
+        return attachments.some(({ name }) => name === expected);
+    };
+    return [
+        ...attachments.map(({ name, persistentVolume }) => ({ name: persistentVolume ?? name, attachment: name })),
+        ...volumesAttached.filter((volume) => !hasAttachment(volume)).map((name) => ({ name })),
+    ];
+}
+
+/** The name that Kubernetes gives the VolumeAttachment of `kubernetes.io/csi/DRIVER^HANDLE`. */
+function attachmentName(volume: string, nodeName: string): string | undefined {
+    const [, driver, handle] = /^kubernetes\.io\/csi\/([^^]+)\^(.+)$/.exec(volume) ?? [];
+    if (driver === undefined || handle === undefined) return undefined;
+    return `csi-${createHash("sha256").update(`${handle}${driver}${nodeName}`).digest("hex")}`;
+}
+
+/** For a Node that is being deleted. The out-of-service taint cannot be advised, because it needs the Node. */
+export function describeLeftAttached(nodeName: string, volumes: readonly AttachedVolume[]): string {
+    const attachments = volumes.flatMap(({ attachment }) => attachment ?? []);
+    const remedies = [
+        ...(attachments.length > 0 ? [`run \`kubectl delete volumeattachment ${attachments.join(" ")}\``] : []),
+        ...(attachments.length < volumes.length
+            ? ["detach volumes without a VolumeAttachment in the storage system"]
+            : []),
+    ];
+    return (
+        `volumes are still attached to Node ${nodeName}: ${volumes.map(({ name }) => name).join(", ")}. ` +
+        "pulumi-mke does not force a detach, because the machine may still be writing. " +
+        `Once the machine is known to be powered off or reset, ${remedies.join(" and ")}.`
+    );
+}

@@ -1,0 +1,69 @@
+import type { Kube, PodObject } from "../../adapters/kube";
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { counted, shortList } from "../../basics/text";
+import { hasHeartbeat } from "../../decide/state/alive";
+import { type AttachedVolume, attachedVolumes, describeLeftAttached } from "../../decide/state/attached-volumes";
+import { hasWorkingKubelet } from "../../decide/state/readiness";
+import type { NodeObject } from "../../model/cluster";
+import type { Operation } from "../operation";
+import { nothingToDo, type Outcome, stage } from "../stage";
+import { type DrainConditions, withDrainPolicy } from "./drain-node";
+
+const STAGE = "waiting for volumes to detach";
+const NO_KUBELET = nothingToDo("no kubelet is running to unmount volumes");
+
+/** Runs before k0s stops: a volume is detached only after the kubelet and the CSI node plugin have unmounted it. */
+export const waitForDetach = stage(
+    STAGE,
+    ({ drain }) => drain.timeout,
+    (operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline) => {
+        const { cluster, nodeName, held } = operation;
+        let hasWaited = false;
+        const look = async (): Promise<Look<Outcome>> => {
+            const node = await cluster.kube.node(nodeName);
+            if (node === undefined || !hasWorkingKubelet(node)) return { done: NO_KUBELET };
+            // Pods that the drain left running, such as those of DaemonSets, never release their volumes.
+            const volumes = await volumesOn(cluster.kube, node, (pod) => !pod.deleting);
+            if (volumes.length === 0) return { done: hasWaited ? "detached" : nothingToDo("none attached") };
+            await held.prove();
+            await turn.prove();
+            if ((await watch?.look()) === true) return { done: NO_KUBELET };
+            hasWaited = true;
+            const names = shortList(volumes.map(({ name }) => name));
+            return { seen: `${counted(volumes.length, "volume")} still attached: ${names}` };
+        };
+        const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
+        return withDrainPolicy(operation, () =>
+            waitFor({ stage: STAGE, host: nodeName, deadline, interval: 500, maxInterval: 5000, advice, look }),
+        );
+    },
+);
+
+/** Call before deleting the Node, which holds the list. Volumes of DaemonSets are reported only for a dead node. */
+export async function warnOfAttachedVolumes(
+    { cluster, clusterFacts, log }: Operation,
+    node: NodeObject,
+): Promise<void> {
+    const current = node.volumesAttached === undefined ? node : await cluster.kube.node(node.name);
+    if (current?.uid !== node.uid) return;
+    const wasAlive = hasHeartbeat(node, clusterFacts);
+    const volumes = await volumesOn(cluster.kube, current, (pod) => wasAlive && pod.ownerKind === "DaemonSet");
+    if (volumes.length > 0) log.line(`warning: ${describeLeftAttached(node.name, volumes)}`, "quiet");
+}
+
+/** The volumes attached to a Node, except those that an ignored pod uses. */
+async function volumesOn(
+    kube: Kube,
+    node: NodeObject,
+    isIgnored: (pod: PodObject) => boolean,
+): Promise<AttachedVolume[]> {
+    const volumes = attachedVolumes(node, await kube.storage.attachmentsOn(node.name));
+    if (volumes.length === 0) return [];
+    const pods = (await kube.podsOn(node.name)).filter(isIgnored);
+    const ignored = await Promise.all(
+        pods.flatMap(({ namespace, claims = [] }) =>
+            claims.map((claim) => kube.storage.volumeOfClaim(namespace, claim)),
+        ),
+    );
+    return volumes.filter(({ name }) => !ignored.includes(name));
+}

@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import type { KubeStorage, VolumeAttachment } from "../../../provider/adapters/kube";
+import { LockError } from "../../../provider/basics/errors";
+import type { NodeObject } from "../../../provider/model/cluster";
+import { deleteNode } from "../../../provider/stages/node/delete-node";
+import { waitForDetach } from "../../../provider/stages/node/volumes";
+import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
+import { cluster, node } from "../../decide/build";
+import { type Scene, scene } from "../../world/support/fake-operation";
+import { endOf, notesOf, warningOf } from "../../world/support/outcome";
+
+const DISK = "kubernetes.io/csi/disk.example.com^one";
+/** sha256 of handle, driver and Node name: "onedisk.example.comc3". */
+const ATTACHMENT = {
+    name: "csi-196d8bbcea58d0d9fb6b677b8d31f32a53e154e54165498378bf82671d9c77ce",
+    persistentVolume: "pv-data",
+};
+
+interface Options {
+    readonly attachments?: readonly VolumeAttachment[];
+    readonly change?: Partial<NodeObject>;
+    readonly onFailure?: "fail" | "continue";
+    /** Owner kind of a running pod that uses the volume. */
+    readonly usedBy?: string;
+}
+
+function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", usedBy }: Options = {}): Scene {
+    const c3 = node("c3", { volumesAttached: [DISK], ...change });
+    const drain = { ...scene().operation.inputs.drain, onFailure };
+    const world = scene({ inputs: { drain }, cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }) });
+    const storage: KubeStorage = {
+        attachmentsOn: async () => attachments,
+        volumeOfClaim: async (_namespace, claim) => `pv-${claim}`,
+    };
+    Object.assign(world.operation.cluster.kube.storage, storage);
+    const running = { phase: "Running", mirror: false, deleting: false, finalizers: [], claims: ["data"] };
+    if (usedBy !== undefined)
+        world.kube.pods = [{ namespace: "shop", name: "p", uid: "p", ownerKind: usedBy, ...running }];
+    return world;
+}
+
+const wait = (world: Scene, seconds = 0): Promise<Outcome> =>
+    endOf(world, (operation) => waitForDetach(operation, { turn: { prove: async () => undefined } }), seconds);
+
+async function warningsOnDelete(world: Scene): Promise<string> {
+    const [c3] = world.kube.nodes;
+    assert.ok(c3);
+    await deleteNode(world.operation, c3);
+    assert.deepEqual(world.kube.nodes, []);
+    return notesOf(world).join("\n");
+}
+
+describe("volumes of a node that is removed", () => {
+    it("are waited for while the Node's status or a VolumeAttachment lists them", async () => {
+        await assert.rejects(wait(withVolume()), /1 volume still attached: pv-data/);
+        await assert.rejects(wait(withVolume({ change: { volumesAttached: [] } })), /still attached: pv-data/);
+        await assert.rejects(wait(withVolume({ attachments: [] })), /still attached: kubernetes\.io\/csi/);
+    });
+
+    it("end the wait by detaching", async () => {
+        const world = withVolume({ attachments: [] });
+        const prove = async (): Promise<void> => void (world.kube.nodes = [node("c3")]);
+        assert.equal(await endOf(world, (operation) => waitForDetach(operation, { turn: { prove } })), "detached");
+    });
+
+    it("follow drain.onFailure on a timeout, but not on a lost lock", async () => {
+        const world = withVolume({ onFailure: "continue" });
+        assert.match(warningOf(await wait(world)), /^warning: drain incomplete.*pv-data/);
+        world.loseLock();
+        await assert.rejects(wait(world), LockError);
+    });
+
+    it("are ignored if a DaemonSet uses them", async () => {
+        const world = withVolume({ usedBy: "DaemonSet" });
+        assert.deepEqual(await wait(world), nothingToDo("none attached"));
+        assert.equal(await warningsOnDelete(world), "");
+    });
+
+    it("are reported without a wait if their pod could not be evicted", async () => {
+        const world = withVolume({ usedBy: "StatefulSet" });
+        await wait(world);
+        assert.match(await warningsOnDelete(world), /still attached to Node c3: pv-data\./);
+    });
+
+    it("are all reported for a dead node, with the command that frees them", async () => {
+        const world = withVolume({ change: { ready: false }, usedBy: "DaemonSet" });
+        assert.deepEqual(await wait(world), nothingToDo("no kubelet is running to unmount volumes"));
+        const command = `kubectl delete volumeattachment ${ATTACHMENT.name}`;
+        assert.match(await warningsOnDelete(world), new RegExp(`pv-data.*powered off.*\`${command}\``));
+    });
+});
