@@ -18,6 +18,17 @@ export interface ClusterFacts {
     readonly mke: boolean;
     /** Addresses that the helper finds for the names by which workers reach the API; absent: it finds none. */
     readonly resolved?: Readonly<Record<string, readonly string[]>>;
+    /** Read from the workers themselves, by Node name. Overrides the Node's annotation. */
+    readonly workerServers?: Readonly<Record<string, WorkerServer>>;
+    /** Virtual IPs of k0s's control plane load balancing; they move to another controller when their holder leaves. */
+    readonly virtualAddresses?: readonly string[];
+}
+
+/** The API server that a worker's kubelet uses now. */
+export interface WorkerServer {
+    readonly url: string;
+    /** What the URL's host name resolves to on that worker. */
+    readonly addresses?: readonly string[];
 }
 
 export interface HelperFacts {
