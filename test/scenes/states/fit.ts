@@ -1,9 +1,9 @@
-import { createHash } from "node:crypto";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import type { ConnectionArgs, ProxyConnectionArgs } from "pulumi-mke";
-import { utils } from "ssh2";
 import { caFingerprint } from "../../../provider/adapters/host/probe";
+import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";
 import type { Simulation } from "../../world/sim";
+import { parseKey } from "../../world/sim/servers/ssh-server";
 import { mark, memberIds, type Recording, settleMachines } from "./recording";
 import { resourceOf, SCENES } from "./scenes";
 
@@ -83,7 +83,7 @@ function changeFor(sim: Simulation, recording: Recording, state: Deployment): Ch
     const scene = SCENES[recording.scene];
     for (const name of Object.keys(scene.status)) {
         const { hostKey } = outputsIn(state, resourceOf(scene, name));
-        if (hostKey) whole.set(hostKey, hostKeyFingerprint(sim.find(name).hostKey));
+        if (hostKey) whole.set(hostKey, fingerprintOf(parseKey(sim.find(name).hostKey).getPublicSSH()));
     }
     const members = memberIds(sim);
     const parts = [
@@ -96,10 +96,4 @@ function changeFor(sim: Simulation, recording: Recording, state: Deployment): Ch
         if (replaced !== undefined || typeof leaf === "number") return replaced ?? leaf;
         return parts.reduce((text, [before, after]) => text.replaceAll(before, after), leaf);
     };
-}
-
-function hostKeyFingerprint(privateKey: string): string {
-    const key = utils.parseKey(privateKey);
-    if (key instanceof Error) throw key;
-    return `SHA256:${createHash("sha256").update(key.getPublicSSH()).digest("base64").replace(/=+$/, "")}`;
 }
