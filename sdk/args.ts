@@ -151,6 +151,11 @@ export interface PreflightArgs {
     cgroupV2?: Input<boolean>;
     /** Seconds that its clock and the API server's may differ by, as k0sctl has it. Default 30. */
     maxClockSkew?: Input<number | false>;
+    /**
+     * How many other workers may be NotReady when this node joins, or when this controller is removed: a count, or a percentage of the
+     * cluster's workers such as `"5%"`, rounded down. Does not apply to NotReady controllers. Default 0, as in mkectl.
+     */
+    maxNotReadyWorkers?: Input<number | string>;
 }
 
 /** Inputs that both kinds of node have. */

@@ -141,12 +141,7 @@ const count = number({ min: 1, integer: true, expected: 'a whole number from 1, 
 const part = pattern(/^([1-9][0-9]?|100)%$/, 'a part from "1%" to "100%"');
 const pool = object({
     name: { shape: text(), required: "is required: all nodes that say it are one pool" },
-    maxUnavailable: {
-        shape: described({ anyOf: [{ ...count.schema }, { ...part.schema }] }, (value, at, report) =>
-            (typeof value === "string" ? part : count)(value, at, report),
-        ),
-        fallback: 1,
-    },
+    maxUnavailable: { shape: numberOrText(count, part), fallback: 1 },
 });
 
 const commands = { shape: list(text(command)), fallback: [] };
@@ -209,6 +204,13 @@ const preflight = object({
     minDiskMiB: { shape: amount, fallback: 1700 },
     cgroupV2: { shape: bool, fallback: true },
     maxClockSkew: { shape: amount, fallback: 30 },
+    // No fallback, so that states recorded without this input show no diff.
+    maxNotReadyWorkers: {
+        shape: numberOrText(
+            number({ min: 0, integer: true, expected: 'a whole number from 0, or a percentage such as "5%"' }),
+            pattern(/^([1-9]?[0-9]|100)%$/, 'a percentage from "0%" to "100%"'),
+        ),
+    },
 });
 
 /**
@@ -287,6 +289,12 @@ export const NODE_SHAPES: Readonly<Record<NodeKind, Shape>> = {
 function controllers(value: unknown, at: string, report: Report): unknown {
     if (Array.isArray(value) && value.length === 0) report(at, "must name at least one controller of the cluster");
     return controllerList(value, at, report);
+}
+
+function numberOrText(asNumber: Shape, asText: Shape): Shape {
+    return described({ anyOf: [{ ...asNumber.schema }, { ...asText.schema }] }, (value, at, report) =>
+        (typeof value === "string" ? asText : asNumber)(value, at, report),
+    );
 }
 
 function controllerCount(): Shape {

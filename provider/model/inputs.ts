@@ -183,6 +183,8 @@ export interface Preflight {
     readonly cgroupV2: boolean;
     /** Seconds that the machine's clock and the API server's may differ by. */
     readonly maxClockSkew: number | false;
+    /** How many other workers may be NotReady: a count, or a percentage such as `5%`. Absent means 0. */
+    readonly maxNotReadyWorkers?: number | string;
 }
 
 export interface NodeInputs {

@@ -1,4 +1,5 @@
 import type { HostView } from "../adapters/host";
+import { IGNORE_WORKERS } from "../decide/state/cluster-health";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
@@ -20,6 +21,11 @@ export async function checkBeforeJoin(operation: HostOperation, controllers: rea
     await checkFiles(operation);
     await verifySource(operation);
     await foreseeRegistration(operation);
-    await requireStableCluster(operation, { nodeNames: [operation.nodeName], memberIds: [] });
+    const isRepair = operation.progress.origin === "rebuilt";
+    await requireStableCluster(operation, {
+        nodeNames: [operation.nodeName],
+        memberIds: [],
+        ...(isRepair && IGNORE_WORKERS),
+    });
     await checkReachability(operation, controllers);
 }

@@ -1,7 +1,7 @@
 import { shareAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdFromHex } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import type { Exempt } from "../state/cluster-health";
+import { type Exempt, IGNORE_WORKERS } from "../state/cluster-health";
 import type { RemovePlan } from "./plan-types";
 
 /**
@@ -20,8 +20,8 @@ export function finishedLeave(
 }
 
 /**
- * The rest of the cluster must be sound before a member goes (MKE 4 "Node scenarios", "out-of-scope members are healthy"). A target that is
- * not healthy itself is taken out although other controllers are not either, as far as quorum allows: that mends the cluster.
+ * The rest of the cluster must be sound before a member goes (MKE 4 "Node scenarios", "out-of-scope members are healthy"). Removing an
+ * unhealthy member is a repair: neither NotReady workers nor other unhealthy controllers block it, as long as quorum holds.
  */
 export function exemptFromHealth(
     { members, nodes }: Pick<ClusterFacts, "members" | "nodes">,
@@ -35,5 +35,6 @@ export function exemptFromHealth(
     return {
         nodeNames: [nodeName, ...theirs.map(({ name }) => name)],
         memberIds: [...(member === undefined ? [] : [member.id]), ...broken.map(({ id }) => id)],
+        ...(isBroken && IGNORE_WORKERS),
     };
 }

@@ -1,10 +1,9 @@
 import { defined } from "../../basics/defined";
-import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { type Versions, versionConflicts } from "../host/component-versions";
 import { preflightProblems } from "../host/preflight";
-import { clusterProblems, type Exempt, topicAmong } from "../state/cluster-health";
+import { adviceAmong, clusterProblems, type Exempt, topicAmong, withWorkerTolerance } from "../state/cluster-health";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
 import type { AddPlan, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
@@ -25,7 +24,7 @@ export function refuseToBeginAdd({ steps }: AddPlan, host: HostFacts, checked: C
     const unfit = preflightProblems(host, preflight, role);
     if (unfit.length > 0) return { ...refuse(unfit.join("; "), []), stage: "pre-flight" };
     const installs = { kind: kindOf(role), version: k0s.version ?? cluster.helper.k0sVersion };
-    return refuseVersions(checked, installs) ?? refuseUnstable(cluster, { nodeNames: [nodeName], memberIds: [] });
+    return refuseVersions(checked, installs) ?? refuseUnstable(checked, { nodeNames: [nodeName], memberIds: [] });
 }
 
 export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusal | undefined {
@@ -33,7 +32,7 @@ export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusa
     const versions = refuseVersions(checked);
     const isQuiet = kindOf(inputs.role) === "worker" || finishedLeave(undefined, inputs, plan) !== undefined;
     if (versions !== undefined || isQuiet) return versions;
-    return refuseUnstable(cluster, exemptFromHealth(cluster, nodeName, plan.member));
+    return refuseUnstable(checked, exemptFromHealth(cluster, nodeName, plan.member));
 }
 
 /** Nothing else starts while versions move, repairs included. */
@@ -42,9 +41,10 @@ export function refuseVersions(checked: Checked, installs?: Versions["installs"]
     return conflicts.length === 0 ? undefined : refuse(conflicts.join("; "), [], "version-mismatch");
 }
 
-function refuseUnstable(cluster: ClusterFacts, exempt: Exempt): Refusal | undefined {
-    const lasting = clusterProblems(cluster, exempt).filter(({ transient }) => !transient);
+function refuseUnstable({ cluster, inputs }: Checked, exempt: Exempt): Refusal | undefined {
+    const problems = clusterProblems(cluster, withWorkerTolerance(exempt, inputs.preflight));
+    const lasting = problems.filter(({ transient }) => !transient);
     if (lasting.length === 0) return undefined;
-    const advice = lasting.flatMap((problem) => problem.advice ?? []).join(" ") || undefined;
+    const advice = adviceAmong(lasting).join(" ") || undefined;
     return { ...refuse(lasting.map(({ what }) => what).join("; "), [], topicAmong(lasting)), ...defined({ advice }) };
 }

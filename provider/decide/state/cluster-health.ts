@@ -1,5 +1,6 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { normalAddress, shareAddress } from "../../model/addresses";
+import type { Preflight } from "../../model/inputs";
 import { lifeOf } from "./alive";
 import type { Topic } from "../../model/topics";
 
@@ -14,6 +15,16 @@ export interface Exempt {
     readonly undecided?: readonly string[];
     /** Another operation works on the control plane: what its members show meanwhile may pass. */
     readonly controlPlaneMoves?: boolean;
+    /** How many other workers may be NotReady: a count, or a percentage of all workers. Default 0. */
+    readonly notReadyWorkers?: number | string;
+}
+
+/** For repairs. NotReady workers must not block one, because they may depend on the node that is being repaired. */
+export const IGNORE_WORKERS: Pick<Exempt, "notReadyWorkers"> = { notReadyWorkers: "100%" };
+
+/** Applies `preflight.maxNotReadyWorkers`, unless the operation sets its own limit. */
+export function withWorkerTolerance(exempt: Exempt, { maxNotReadyWorkers = 0 }: Preflight): Exempt {
+    return { notReadyWorkers: maxNotReadyWorkers, ...exempt };
 }
 
 export interface Problem {
@@ -25,12 +36,17 @@ export interface Problem {
     /** It is no matter of etcd, but of a Node. */
     readonly ofNode?: true;
     /** What to do about it. */
-    readonly advice?: string;
+    readonly advice?: readonly string[];
 }
 
 /** The section of the runbook for an error that tells all of them: that of the first that has one. */
 export function topicAmong(problems: readonly Problem[]): Topic | undefined {
     return problems.find(({ topic }) => topic !== undefined)?.topic;
+}
+
+/** The advice of all problems, without duplicates. */
+export function adviceAmong(problems: readonly Problem[]): string[] {
+    return [...new Set(problems.flatMap(({ advice }) => advice ?? []))];
 }
 
 /** What keeps an operation from starting on a cluster. Empty: it is stable. */
@@ -96,23 +112,43 @@ function leavingProblems({ members, etcdMembers }: ClusterFacts, exempt: Exempt)
 function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
     const { nodes, members, controlNodes, now } = cluster;
     const peers = [...members.flatMap(({ peerHosts }) => peerHosts), ...controlNodes.flatMap((one) => one.addresses)];
-    // It may be the very one that goes: the lock names it only once the cluster is backed up.
-    const mayMove = ({ addresses }: NodeObject): boolean =>
-        exempt.controlPlaneMoves === true && shareAddress(addresses, peers);
-    return nodes
-        .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name))
+    const isWorker = ({ addresses }: NodeObject): boolean => !shareAddress(addresses, peers);
+    const isTransient = (node: NodeObject): boolean =>
+        isWobble(node, now) ||
+        exempt.undecided?.includes(node.name) === true ||
+        // It may be the controller that is being removed: the lock names it only after the backup.
+        (exempt.controlPlaneMoves === true && !isWorker(node));
+
+    const notReady = nodes.filter((node) => !node.ready && !exempt.nodeNames.includes(node.name));
+    const workers = notReady.filter(isWorker);
+    const limit = workerLimit(exempt, nodes.filter(isWorker).length);
+    const mayFallWithinLimit = workers.filter((node) => !isTransient(node)).length <= limit;
+    return notReady
+        .filter((node) => !isWorker(node) || workers.length > limit)
         .map((node) => ({
             what: `Node ${node.name} is NotReady`,
-            transient: isWobble(node, now) || exempt.undecided?.includes(node.name) === true || mayMove(node),
+            transient: isTransient(node) || (isWorker(node) && mayFallWithinLimit),
             topic: "unhealthy-bystander",
             ofNode: true,
-            ...(lifeOf({ node, member: undefined }, cluster).life === "dead" && { advice: leftBehind(node) }),
+            advice: [
+                ...(isWorker(node) ? [toleranceAdvice(workers.length)] : []),
+                ...(lifeOf({ node, member: undefined }, cluster).life === "dead" ? [leftBehind(node)] : []),
+            ],
         }));
+}
+
+function workerLimit({ notReadyWorkers = 0 }: Exempt, workers: number): number {
+    if (typeof notReadyWorkers === "number") return notReadyWorkers;
+    return Math.floor((workers * Number.parseInt(notReadyWorkers, 10)) / 100);
+}
+
+function toleranceAdvice(count: number): string {
+    return `To continue despite NotReady workers, set \`preflight: { maxNotReadyWorkers: ${count} }\` on this resource.`;
 }
 
 /** A machine that was wiped or is gone leaves its Node behind, also where the matrix keeps it in a removal (0a, 1). */
 function leftBehind({ name }: NodeObject): string {
-    return `The kubelet of Node ${name} has ended: if its machine is gone or was wiped, take it away with \`kubectl delete node ${name}\`.`;
+    return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;
 }
 
 /** NotReady, and not for long enough to count; `now` by the clock of the API server. */

@@ -1,4 +1,11 @@
-import { clusterProblems, type Exempt, type Problem, topicAmong } from "../../decide/state/cluster-health";
+import {
+    adviceAmong,
+    clusterProblems,
+    type Exempt,
+    type Problem,
+    topicAmong,
+    withWorkerTolerance,
+} from "../../decide/state/cluster-health";
 import { unchanged } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
@@ -104,7 +111,7 @@ async function findProblems(
 
 /** The cluster, and what is not to be judged in it: what this operation moves, and what others do. */
 async function look(
-    { cluster, held }: Operation,
+    { cluster, held, inputs }: Operation,
     exempt: Exempt,
     watch: TransitionWatch,
     deadline: Deadline,
@@ -115,7 +122,7 @@ async function look(
     ]);
     const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
     const moving = {
-        ...exempt,
+        ...withWorkerTolerance(exempt, inputs.preflight),
         nodeNames: [...exempt.nodeNames, ...nodeNames, ...movedHere(cluster.helperFacts.clusterId)],
         undecided,
         controlPlaneMoves: controlPlane,
@@ -129,7 +136,7 @@ function refusal({ cluster, begunBefore }: Operation, problems: readonly Problem
         stage: "checking the cluster",
         host: cluster.helper.address,
         what: sentences(problems),
-        advice: [advice, ...problems.flatMap((problem) => problem.advice ?? [])].join(" "),
+        advice: [advice, ...adviceAmong(problems)].join(" "),
         topic: topicAmong(problems),
     });
 }

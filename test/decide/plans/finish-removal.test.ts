@@ -42,6 +42,7 @@ describe("what need not be sound for a removal to begin", () => {
         const own = member("c3", { health: "unhealthy" });
         const facts = cluster({ members: [member("c1"), broken, own] });
         assert.deepEqual(exemptFromHealth(facts, "c3", own), {
+            notReadyWorkers: "100%",
             nodeNames: ["c3", "c2", "c3"],
             memberIds: [memberId("c3"), memberId("c2"), memberId("c3")],
         });

@@ -27,6 +27,30 @@ describe("the health of a cluster", () => {
         );
     });
 
+    describe("with a tolerance for NotReady workers", () => {
+        const down = { ready: false, readySince: 1 };
+        const nodes = [node("c1"), node("c2"), node("w1", down), node("w2", down), node("w3"), node("w4")];
+        const check = (notReadyWorkers: number | string, all = nodes): unknown[] =>
+            problems({ nodes: all }, { ...nobody, notReadyWorkers }).map(([, transient]) =>
+                transient ? "wait" : "refuse",
+            );
+
+        it("accepts up to the count, or the percentage of workers rounded down", () => {
+            for (const limit of [2, "50%", "100%"]) assert.deepEqual(check(limit), [], String(limit));
+            for (const limit of [0, 1, "0%", "49%"])
+                assert.deepEqual(check(limit), ["refuse", "refuse"], String(limit));
+        });
+
+        it("waits if only a recent failure exceeds the limit", () => {
+            const recent = node("w5", { ready: false, readySince: NOW });
+            assert.deepEqual(check(2, [...nodes, recent]), ["wait", "wait", "wait"]);
+        });
+
+        it("never tolerates a controller", () => {
+            assert.deepEqual(check("100%", [...nodes, node("c3", down)]), ["refuse"]);
+        });
+    });
+
     it("waits for a leader", () => {
         assert.deepEqual(problems({ leaderId: undefined }), [["etcd has no leader", true, undefined]]);
     });
@@ -86,9 +110,11 @@ describe("the health of a cluster", () => {
     it("says what a machine that is gone or was wiped left behind, and how it goes, and of nothing that lives", () => {
         const nodes = [node("w1", { ready: false })];
         const advice = (heartbeats: ClusterFacts["heartbeats"]) =>
-            clusterProblems(cluster({ nodes, heartbeats }), nobody).map((problem) => problem.advice);
+            clusterProblems(cluster({ nodes, heartbeats }), nobody).map((problem) =>
+                problem.advice?.find((text) => text.includes("kubelet")),
+            );
         const [left] = advice({});
-        assert.match(left ?? "", /The kubelet of Node w1 has ended: .*`kubectl delete node w1`/);
+        assert.match(left ?? "", /The kubelet of Node w1 has stopped: .*`kubectl delete node w1`/);
         assert.deepEqual(advice({ w1: NOW - 60_000 }), [left]);
         assert.deepEqual([...advice({ w1: NOW }), ...advice({ w1: NOW - 59_000 })], [undefined, undefined]);
     });

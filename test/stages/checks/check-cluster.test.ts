@@ -55,6 +55,13 @@ describe("a cluster that is to be changed", () => {
         });
     });
 
+    it("honours preflight.maxNotReadyWorkers, and names the value that is needed", async () => {
+        await assert.rejects(require_(notReady(1)), /`preflight: \{ maxNotReadyWorkers: 1 \}`/);
+        const { operation } = scene({ cluster: notReady(1) });
+        const preflight = { ...operation.inputs.preflight, maxNotReadyWorkers: 1 };
+        await requireStableCluster({ ...operation, inputs: { ...operation.inputs, preflight } }, NO_ONE);
+    });
+
     it("is fine once that has passed", async () => {
         const wobbling = notReady(NOW);
         let looks = 0;
