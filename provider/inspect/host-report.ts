@@ -145,7 +145,11 @@ function updating(
         case "rebuild":
             return { does: "rebuild", steps: stepsToRebuild(plan.removal, on), notes: plan.removal.notes };
         case "repair": {
-            const { action } = plan.repair;
+            const { action, lostServer } = plan.repair;
+            if (lostServer !== undefined) {
+                const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
+                return { does: "start", steps: ["redirecting the kubelet", ...stepsToMend("start", on)], notes };
+            }
             return { does: action, steps: action === "nothing" ? [] : stepsToMend(action, on), notes: [] };
         }
     }

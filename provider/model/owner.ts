@@ -1,3 +1,5 @@
+import type { NodeKind } from "./inputs";
+
 /**
  * Whose a node is, as it is written to the host and the Node: `organisation/project/stack/name`. A resource with parents has their
  * types before its name, as its URN has: `acme/infra/prod/acme:index:Pool::w1`.
@@ -19,4 +21,12 @@ export function partsOf(owner: string): OwnerParts {
     const [stack, rest] = [parts.slice(0, 3).join("/"), parts.slice(3).join("/")];
     const end = rest.indexOf("::");
     return { stack, parents: rest.slice(0, Math.max(end, 0)), name: end < 0 ? rest : rest.slice(end + 2) };
+}
+
+/** The Pulumi URN of the node resource with this owner. */
+export function urnOf(owner: string, kind: NodeKind): string {
+    const { stack, parents, name } = partsOf(owner);
+    const [, project = "", stackName = ""] = stack.split("/");
+    const type = `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
+    return `urn:pulumi:${stackName}::${project}::${parents === "" ? "" : `${parents}$`}${type}::${name}`;
 }

@@ -16,6 +16,7 @@ import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import { noteSettings } from "../stages/record-operation";
 import { foreseeReinstall } from "../stages/service/foresee-reinstall";
 import { type ReinstallPlan, settingsOf } from "../stages/service/plan-reinstall";
+import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { changedInputs } from "../state/diff";
 import { type FoundOutputs, inputsOf, type NodeOutputs } from "../state/outputs";
@@ -36,8 +37,9 @@ export async function repair(
         // The new settings may name new files, and the old ones those that go.
         if (hasOtherFiles) await putFiles(operation);
         const reinstall = await plannedReinstall({ ...operation, begunBefore: begunBefore || hasOtherFiles }, olds);
-        if (reinstall === undefined) await repairNode(operation, plan);
-        else await reinstallAndMark(operation, reinstall, plan);
+        const rest = await redirectIfStranded(operation, plan, olds);
+        if (reinstall === undefined) await repairNode(operation, rest);
+        else await reinstallAndMark(operation, reinstall, rest);
         if (hasOtherFiles) await dropFiles(operation, inputsOf(olds).files);
         await applyChanges(operation, olds);
         return await foundReady(operation, run);
@@ -46,6 +48,13 @@ export async function repair(
         operation.progress.begun = !isLostOnTheWay(error);
         throw error;
     }
+}
+
+/** Returns the remaining repair. */
+async function redirectIfStranded(operation: HostOperation, plan: Repair, olds: NodeOutputs): Promise<Repair> {
+    if (plan.lostServer === undefined) return plan;
+    const listedBefore = inputsOf(olds).cluster.controllers.map(({ host }) => host);
+    return (await redirectKubelet(operation, plan.lostServer, listedBefore)) ? { ...plan, action: "start" } : plan;
 }
 
 /** An adopted node has none of the program's files until that changes them. */

@@ -25,6 +25,12 @@ export function kubeconfigText({ server, ca, cert, key, cluster, user }: Kubecon
     return stringify(config, { lineWidth: 0 });
 }
 
+/** The kubeconfig with another server and otherwise unchanged; undefined unless it names exactly one server. */
+export function withServer(kubeconfig: string, server: string): string | undefined {
+    const value = /(?<=^[ \t]*server:[ \t]+)\S+/gm;
+    return kubeconfig.match(value)?.length === 1 ? kubeconfig.replace(value, () => server) : undefined;
+}
+
 function base64(text: string): string {
     return Buffer.from(text).toString("base64");
 }

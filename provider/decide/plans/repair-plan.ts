@@ -15,6 +15,8 @@ export interface Repair {
     readonly action: RepairAction;
     /** Besides, the Node carries the cordon, or the mark of one, of a removal of ours that did not end. */
     readonly uncordon: boolean;
+    /** The unavailable API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
+    readonly lostServer?: { readonly host: string; readonly port: number };
     readonly topic?: Topic;
     /** The state may pass within seconds: look again for a bounded time before believing it. */
     readonly lookAgain: boolean;

@@ -1,23 +1,24 @@
+import { memberAt, normalAddress } from "../../model/addresses";
 import { isDown } from "../state/scenario";
 import type { Scenario } from "../tables/matrix";
-import { failing, type Repair, type RepairSituation } from "./repair-plan";
+import { isMending } from "../tables/mending";
+import type { Repair, RepairSituation } from "./repair-plan";
 import { usesGoneController } from "./stranded";
 
 /**
- * For a worker whose controller was removed although the program let it strand (`allowStrandedWorkers`): whatever is done with its service,
- * its kubelet finds no API, and its k0s does not even answer without one.
+ * Extends the repair of a worker that is down and whose kubelet uses an unhealthy or removed controller. Waiting or restarting
+ * cannot help such a worker until its kubelet is redirected.
  */
-export function failStranded(
-    situation: RepairSituation,
-    scenario: Scenario,
-    drift: readonly string[],
-): Repair | undefined {
-    if (!isDown(scenario) || !usesGoneController(situation)) return undefined;
-    const why = `its kubelet asks for the API at ${situation.host.apiServer ?? "an address"}, which is no controller any more`;
-    return {
-        ...failing([why, ...drift], "stranded-workers"),
-        advice:
-            "Lead its kubelet to another controller, as the runbook says; or change `triggers`, which replaces the node by one that joins " +
-            "through a controller that is there.",
-    };
+export function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
+    const { role, host, cluster } = situation;
+    const { apiServer = "" } = host;
+    const action = repair.action === "nothing" ? "wait-ready" : repair.action;
+    if (role !== "worker" || !isDown(scenario) || !isMending(action) || !URL.canParse(apiServer)) return repair;
+
+    const { hostname, port } = new URL(apiServer);
+    const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };
+    const isUnhealthy = memberAt(cluster.members, lostServer.host)?.health === "unhealthy";
+    if (!isUnhealthy && !usesGoneController(situation)) return repair;
+    const reason = `its kubelet uses the API server ${apiServer}, which is not a healthy controller`;
+    return { ...repair, action, lostServer, drift: [reason, ...repair.drift] };
 }

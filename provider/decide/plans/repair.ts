@@ -13,7 +13,7 @@ import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common"
 import { failRenamed } from "../state/renamed";
 import { marksRepair } from "./repair-marks";
 import { etcdDrift, failingAs, merge, QUIET, type Repair, type RepairSituation } from "./repair-plan";
-import { failStranded } from "./repair-stranded";
+import { withRedirect } from "./repair-stranded";
 import { type RepairRow, repairRowFor } from "../tables/repair-table";
 import { runsWorker } from "../state/role";
 import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
@@ -30,12 +30,12 @@ export function repairFor(situation: RepairSituation): Repair {
     if (scenario.kind === "refuse") return failingAs(scenario);
     const verdict = needsVerdict(scenario.scenario, kindOf(role)) ? verdictOf(situation) : undefined;
     const node = nodeRepair(situation, scenario.scenario, verdict);
-    const hopeless =
-        failRenamed(situation, scenario.scenario, node) ?? failStranded(situation, scenario.scenario, node.drift);
+    const hopeless = failRenamed(situation, scenario.scenario, node);
     if (hopeless !== undefined) return hopeless;
     const lookAgain = scenario.passing || verdict?.passing === true;
+    const redirected = withRedirect(situation, scenario.scenario, { ...node, lookAgain });
     const settings = settingsRepair(situation, scenario.scenario);
-    return merge(merge({ ...node, lookAgain }, settings), marksRepair(situation, scenario.scenario));
+    return merge(merge(redirected, settings), marksRepair(situation, scenario.scenario));
 }
 
 function nodeRepair(

@@ -1,7 +1,7 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts, HostMarker } from "../../model/host";
-import type { NodeInputs } from "../../model/inputs";
-import { partsOf } from "../../model/owner";
+import type { NodeInputs, NodeKind } from "../../model/inputs";
+import { partsOf, urnOf } from "../../model/owner";
 
 export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
 
@@ -83,6 +83,8 @@ export interface Ownership {
 export interface Mark {
     readonly owner: string | undefined;
     readonly token: string | undefined;
+    /** Only a host's marker has it. */
+    readonly role?: NodeKind;
 }
 
 export interface Claim {
@@ -93,11 +95,7 @@ export interface Claim {
 }
 
 /** Host marker and Node annotation against the claim. Our token makes a node ours even where the owner was renamed. */
-export function ownership(
-    marker: Pick<HostMarker, "owner" | "token"> | undefined,
-    annotation: Mark | undefined,
-    claim: Claim,
-): Ownership {
+export function ownership(marker: Mark | undefined, annotation: Mark | undefined, claim: Claim): Ownership {
     const marks = [marker, annotation].filter(
         (mark): mark is Mark => mark?.owner !== undefined || mark?.token !== undefined,
     );
@@ -125,7 +123,7 @@ function unmarked({ adopt }: Claim): Ownership {
         : { ...common, decision: "adopt", why: "it carries no mark of an owner" };
 }
 
-function someoneElses({ owner }: Mark, claim: Claim): Ownership {
+function someoneElses({ owner, role }: Mark, claim: Claim): Ownership {
     const { adopt } = claim;
     const common = { whose: "other", token: "other" } as const;
     const why = `it belongs to ${owner ?? "somebody else"}`;
@@ -135,28 +133,30 @@ function someoneElses({ owner }: Mark, claim: Claim): Ownership {
               ...common,
               decision: "refuse",
               why: `${why}, and adopt is ${adopt}`,
-              ...defined({ advice: owner === undefined ? undefined : renamedAdvice(owner, claim.owner) }),
+              ...defined({ advice: owner === undefined ? undefined : renamedAdvice(owner, role, claim.owner) }),
           };
 }
 
 /** A resource that the program renames, or moves into a component, is another one to Pulumi unless an alias says otherwise. */
-function renamedAdvice(owner: string, claiming: string): string | undefined {
+function renamedAdvice(owner: string, kind: NodeKind | undefined, claiming: string): string | undefined {
     const { stack, parents, name } = partsOf(owner);
     const mine = partsOf(claiming);
     if (stack !== mine.stack) return undefined;
-    const alias = JSON.stringify(name);
-    const isIt = `It is the resource ${alias} of this very stack`;
+    const quoted = JSON.stringify(name);
+    const intro = `The node belongs to the resource ${quoted} of this stack. If you renamed or moved that resource, give the new one the option`;
+    const inComponent = "For a host of a component, options go in its entry: `{ host, opts: { aliases } }`.";
     if (parents !== "") {
-        return (
-            `${isIt}, in ${parents}. If the program moved that one, tell Pulumi so with the option ` +
-            `aliases: [{ name: ${alias}, parent }], where \`parent\` is the component that it was in, or its URN.`
-        );
+        const option =
+            kind === undefined
+                ? `\`aliases: [{ name: ${quoted}, parent }]\`, where \`parent\` is its previous component (${parents})`
+                : `\`aliases: [${JSON.stringify(urnOf(owner, kind))}]\``;
+        return `${intro} ${option}. ${inComponent}`;
     }
     const mayBeThis = name === mine.name && mine.parents !== "";
     return (
-        `${isIt}. If the program gave that one another name, tell Pulumi so with the option ` +
-        `aliases: [{ name: ${alias} }], and after a move into a component [{ name: ${alias}, parent: pulumi.rootStackResource }].` +
+        `${intro} \`aliases: [{ name: ${quoted} }]\`, or after a move into a component ` +
+        `\`aliases: [{ name: ${quoted}, parent: pulumi.rootStackResource }]\`. ${inComponent}` +
         // That release wrote no components into its marks.
-        (mayBeThis ? ' If release 0.1.0 made it where it is now, give adopt: "takeOver" for one `up`.' : "")
+        (mayBeThis ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.' : "")
     );
 }

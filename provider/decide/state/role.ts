@@ -1,6 +1,6 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, UnitFacts } from "../../model/host";
-import type { Role } from "../../model/inputs";
+import type { NodeKind, Role } from "../../model/inputs";
 import { addressesOf, shareAddress } from "../../model/addresses";
 import { defined } from "../../basics/defined";
 import { describeMember } from "./cluster-health";
@@ -31,9 +31,19 @@ function adviceFor(wanted: Role, { units, status }: HostFacts): string | undefin
     const found = roleOf(units, status);
     if (found === undefined) return undefined;
     if (found === "single") return "A single node (`k0s controller --single`) can be no node of a cluster of several.";
-    if (found === "worker") return "It is a worker: use MkeWorkerNode for it.";
+    if (found === "worker")
+        return `The host is a worker: use MkeWorkerNode for it. ${changeRole("worker", "controller")}`;
     const role = `role: ${JSON.stringify(found)}`;
-    return `It is a controller: use ${wanted === "worker" ? `MkeControllerNode with ${role}` : role} for it.`;
+    if (wanted !== "worker") return `The host is a controller: use ${role} for it.`;
+    return `The host is a controller: use MkeControllerNode with ${role} for it. ${changeRole("controller", "worker")}`;
+}
+
+/** Pulumi creates before it deletes, so one run cannot hand a host from one resource to another. */
+function changeRole(from: NodeKind, to: NodeKind): string {
+    return (
+        `Making it a ${to} takes two runs. First remove the host from the program in both roles and run \`pulumi up\`, which ` +
+        `drains and resets the ${from}. Then add it as a ${to} and run \`pulumi up\` again.`
+    );
 }
 
 function roleOf(units: HostFacts["units"], status: HostFacts["status"]): Role | "single" | undefined {

@@ -224,17 +224,20 @@ describe("repair", () => {
         assert.deepEqual(marked.drift, ["Node w1 carries the mark of a cordon of ours that is no more"]);
     });
 
-    it("says of a worker that is down which controller it misses, where the cluster has that one no more", () => {
+    it("plans to redirect a worker that is down and uses a removed controller", () => {
         const stranded = (apiServer: string, change: object = {}) => {
             const down = situation("w1", { ...stopped(w1), apiServer }, notReady("w1", NOW - 90_000));
             return repairFor({ ...down, ...change });
         };
         const found = stranded("https://10.0.0.99:6443");
-        assert.deepEqual([found.action, found.topic], ["fail", "stranded-workers"]);
-        assert.match(found.drift[0] ?? "", /^its kubelet asks for the API at https:\/\/10\.0\.0\.99:6443,/);
+        assert.deepEqual([found.action, found.lostServer], ["start", { host: "10.0.0.99", port: 6443 }]);
+        assert.match(found.drift[0] ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
         // A controller that is there; a balancer in front of them.
-        assert.equal(stranded(`https://${address("c3")}:6443`).action, "start");
-        assert.equal(stranded("https://10.0.0.99:6443", { apiAccess: "external" }).action, "start");
+        const others = [
+            stranded(`https://${address("c3")}:6443`),
+            stranded("https://10.0.0.99:6443", { apiAccess: "external" }),
+        ];
+        for (const { action, lostServer } of others) assert.deepEqual([action, lostServer], ["start", undefined]);
     });
 
     describe("of a machine that was renamed", () => {

@@ -112,7 +112,7 @@ describe("ownership", () => {
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /aliases: \[\{ name: "w1" \}\]/);
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /parent: pulumi\.rootStackResource/);
         const inPool = adviceAgainst("organization/project/dev/acme:index:Pool::w1") ?? "";
-        assert.match(inPool, /resource "w1" of this very stack, in acme:index:Pool\..*\{ name: "w1", parent \}/);
+        assert.match(inPool, /resource "w1" of this stack.*\{ name: "w1", parent \}.*\(acme:index:Pool\)/);
         assert.equal(adviceAgainst("organization/project/prod/w1"), undefined);
         assert.equal(adviceAgainst("organization/other/dev/w1"), undefined);
     });
