@@ -39,6 +39,15 @@ export abstract class MkeError extends Error {
     get topic(): Topic | undefined {
         return this.details.topic;
     }
+
+    /** A copy of the same class with one more sentence of advice. Concurrent operations may share the original. */
+    advising(sentence: string): this {
+        const { advice } = this.details;
+        const details = { ...this.details, advice: advice === undefined ? sentence : `${advice} ${sentence}` };
+        const copy = new Error(describe(details), { cause: details.cause });
+        Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object);
+        return Object.assign(copy, this, { details });
+    }
 }
 
 /** The program asks for something impossible, alone or together with what was found; nothing was changed. */
@@ -114,11 +123,7 @@ export class TimeoutError extends MkeError {
 
 /** The same failure, with one more sentence for the reader. */
 export function withAdvice(error: CommandError | TimeoutError, sentence: string): CommandError | TimeoutError {
-    const { advice } = error.details;
-    const details = { ...error.details, advice: advice === undefined ? sentence : `${advice} ${sentence}` };
-    return error instanceof TimeoutError
-        ? new TimeoutError(details)
-        : new CommandError({ ...details, retryable: error.retryable });
+    return error.advising(sentence);
 }
 
 /** Somebody else holds the lock, or ours was lost. */

@@ -1,6 +1,7 @@
 import type { Deadline } from "./deadline";
 import { type Log, prefixedLog } from "./log";
 import { firstLine } from "./text";
+import { namingLimit } from "./time-limit";
 
 /** Milliseconds between the first two lines about a wait; the pause doubles from line to line, up to the longest. */
 const FIRST_PAUSE = 10_000;
@@ -48,6 +49,8 @@ export async function tellingProgress<T>(
     const stop = repeatedly(tell, first);
     try {
         return await action(deadline.heardBy((what) => (seen = what)));
+    } catch (error) {
+        throw namingLimit(error, deadline);
     } finally {
         stop();
     }

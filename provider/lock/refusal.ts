@@ -1,5 +1,6 @@
 import type { LeaseObject } from "../adapters/kube";
 import { LockError, type MkeError, reasonOf } from "../basics/errors";
+import { namingInput } from "../basics/time-limit";
 import type { Log } from "../basics/log";
 import { seldom } from "../basics/progress";
 import { counted, shortList } from "../basics/text";
@@ -44,11 +45,15 @@ function inWords(attempt: Hindrance, clock: LockClock): string {
     return "missing" in attempt ? describeMissing(attempt) : describeHolder(attempt.blocker, clock.wall());
 }
 
+const LIMIT = "timeouts.lock";
+
 /** The error where it was waited for long enough. */
 export function notTaken(attempt: Hindrance, timeoutSeconds: number, clock: LockClock): MkeError {
-    if ("failure" in attempt) return attempt.failure;
-    if ("contested" in attempt) return contestLost(attempt, timeoutSeconds);
-    return "missing" in attempt ? poolFull(attempt, timeoutSeconds) : lockHeld(attempt, timeoutSeconds, clock);
+    if ("failure" in attempt) return namingInput(attempt.failure, LIMIT);
+    if ("contested" in attempt) return namingInput(contestLost(attempt, timeoutSeconds), LIMIT);
+    return "missing" in attempt
+        ? namingInput(poolFull(attempt, timeoutSeconds), LIMIT)
+        : lockHeld(attempt, timeoutSeconds, clock);
 }
 
 function contestLost(attempt: Contested, timeoutSeconds: number): LockError {

@@ -20,7 +20,7 @@ export function stretchLock(operation: Operation): Promise<void> {
 
 /** After it, once the API is back. */
 export function shortenLock(operation: Operation): Promise<void> {
-    const deadline = Deadline.afterSeconds(operation.inputs.timeouts.api);
+    const deadline = Deadline.afterSeconds(operation.inputs.timeouts.api, "timeouts.api");
     return patiently(operation, () => operation.held.stretch(SHORT_LEASE_SECONDS), deadline);
 }
 

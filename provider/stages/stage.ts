@@ -11,8 +11,21 @@ export interface Staged {
     readonly log: Log;
 }
 
-/** How long a stage may take, in seconds, or the input that says so. */
-export type Limit = number | ((inputs: NodeInputs) => number);
+/** The inputs that set time limits: their values, or their names. */
+interface Limits<T> {
+    readonly timeouts: Readonly<Record<keyof NodeInputs["timeouts"], T>>;
+    readonly drain: { readonly timeout: T };
+}
+
+/** How long a stage may take: seconds, or a function that selects an input. It is generic so that it also yields the input's name. */
+export type Limit = number | (<T>(inputs: Limits<T>) => T);
+
+function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
+    if (typeof limit === "number") return Deadline.afterSeconds(limit);
+    const names = Object.keys(inputs.timeouts).map((name) => [name, `timeouts.${name}`]);
+    const timeouts = Object.fromEntries(names) as Limits<string>["timeouts"];
+    return Deadline.afterSeconds(limit(inputs), limit({ timeouts, drain: { timeout: "drain.timeout" } }));
+}
 
 /** The end of a stage that other levels of the log tell than that of one that did its work. */
 export interface SpecialEnd {
@@ -76,8 +89,7 @@ export function stage<On extends Staged, Rest extends readonly unknown[], E exte
     return async (operation, ...args) => {
         if (!belongsTogether) await requireEngine(name);
         const { log, inputs } = operation;
-        const seconds = typeof limit === "number" ? limit : limit(inputs);
-        const end = await told(log, name, seconds, (deadline) =>
+        const end = await told(log, name, deadlineOf(limit, inputs), (deadline) =>
             // A body without a deadline leaves it unread.
             body(operation, ...([...args, deadline] as readonly unknown[] as Rest)),
         );
@@ -88,14 +100,14 @@ export function stage<On extends Staged, Rest extends readonly unknown[], E exte
 async function told<E extends End>(
     log: Log,
     name: string,
-    seconds: number,
+    limit: Deadline,
     action: (deadline: Deadline) => Promise<E>,
 ): Promise<E> {
     log.line(`${name} …`);
     const started = performance.now();
     const elapsed = (): string => `${((performance.now() - started) / 1000).toFixed(1)} s`;
     try {
-        const end = await tellingProgress(log, name, Deadline.afterSeconds(seconds), action);
+        const end = await tellingProgress(log, name, limit, action);
         const { text, from } = wordsOf(end instanceof Answer ? end.outcome : end);
         log.line(`${name} … ${text} after ${elapsed()}`, from);
         return end;

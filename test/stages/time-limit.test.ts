@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { before, type Deadline } from "../../provider/basics/deadline";
+import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
+import { type Limit, stage, type Staged } from "../../provider/stages/stage";
+import { scene } from "../world/support/fake-operation";
+import { within } from "../world/support/outcome";
+
+const DETAILS = { stage: "working", what: "no response" };
+const RESET: Limit = ({ timeouts }) => timeouts.reset;
+
+function timeOut(limit: Limit, error: Error): Promise<void> {
+    const hang = (_: Staged, deadline: Deadline) => before(deadline, new Promise<void>(() => undefined), () => error);
+    return stage("working", limit, hang)(within(scene().operation, 0.01));
+}
+
+describe("a stage that runs out of time", () => {
+    it("names the input that sets its limit", async () => {
+        const error = new TimeoutError(DETAILS);
+        const message = "working: no response\nTo allow more time, raise `timeouts.reset`.";
+        await assert.rejects(timeOut(RESET, error), { name: "TimeoutError", message });
+        await assert.rejects(
+            timeOut(({ drain }) => drain.timeout, error),
+            /response\nTo allow more time, raise `drain\.timeout`\.$/,
+        );
+    });
+
+    it("keeps the class and properties of any error", async () => {
+        await assert.rejects(
+            timeOut(RESET, new ConnectionError({ ...DETAILS, refused: true })),
+            (error) => error instanceof ConnectionError && error.refused && error.message.includes("timeouts.reset"),
+        );
+    });
+
+    it("does not repeat the input, or name one for a fixed limit or an early failure", async () => {
+        const named = new TimeoutError({ ...DETAILS, advice: "Raise `timeouts.reset`." });
+        await assert.rejects(timeOut(RESET, named), { message: named.message });
+        const plain = new TimeoutError(DETAILS);
+        await assert.rejects(timeOut(0.01, plain), { message: plain.message });
+        await assert.rejects(stage("working", RESET, () => Promise.reject(plain))(scene().operation), {
+            message: plain.message,
+        });
+    });
+});
