@@ -28,6 +28,7 @@ export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
     "cpu_manager_state",
     "device-plugins",
     "dra_manager_state",
+    "graceful_node_shutdown_state",
     "image_manager",
     "lost+found",
     "memory_manager_state",
@@ -41,6 +42,9 @@ export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
     "usernamespaces",
     "volumes",
 ]);
+
+/** Where a reset saves the files that it must not delete. */
+export const PRESERVE_DIRECTORY = "/var/lib/pulumi-mke/preserved";
 
 /** Of files on their way into place. */
 export const TEMPORARY_PREFIX = ".pulumi-mke-";

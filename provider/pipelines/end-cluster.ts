@@ -5,6 +5,7 @@ import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { HostOperation, Machine } from "../stages/operation";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { stopLastController, stopService } from "../stages/service/reset-host";
+import { requireResettable } from "../stages/service/reset-scope";
 import { resetMachine } from "./remove-worker";
 
 /**
@@ -12,6 +13,7 @@ import { resetMachine } from "./remove-worker";
  * called as soon as the cluster is no more; what is left is on the machine.
  */
 export async function endCluster(host: HostOperation, ended: () => void): Promise<void> {
+    await requireResettable(host, true);
     await runBeforeRemove(host);
     await backUpBefore(host, "remove");
     await proveUnchanged(host, "removing the last controller");
@@ -25,6 +27,7 @@ export async function endCluster(host: HostOperation, ended: () => void): Promis
 /** Resets a machine of a cluster that has ended: nobody is left to be asked, nor to hold a lock. */
 export async function resetAfterEnd(machine: Machine): Promise<void> {
     machine.log.line("its cluster has ended: only the machine is reset");
+    await requireResettable(machine);
     await runBeforeRemove(machine);
     await stopService(machine);
     await resetRest(machine);

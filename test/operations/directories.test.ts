@@ -71,34 +71,4 @@ describe("a node whose k0s runs with other directories than the program says", f
         await worker.delete(id, outs);
         assert.equal(w1.files.isDirectory("/var/lib/k0s"), false);
     });
-
-    it("is not reset over files that appear there once its removal has begun, and is by the next run", async () => {
-        const { id, outs } = await adopted();
-        const late = "/var/lib/k0s/customers.db";
-        world.sim.onEvent(({ kind, host, what, values }) => {
-            const stops = kind === "program" && host === "w1" && what === "service" && values?.["ACTION"] === "stop";
-            if (stops) w1.files.write(late, "the user's data");
-        });
-        await assert.rejects(
-            worker.delete(id, outs),
-            refused(/^resetting on .* neither k0s nor .*\n.*customers\.db\n/),
-        );
-        assert.equal(w1.files.text(late), "the user's data");
-        assert.ok(w1.files.exists("/var/lib/k0s/kubelet.conf") && w1.files.exists("/etc/pulumi-mke/node.json"));
-        world.sim.onEvent(undefined);
-        await assert.rejects(worker.delete(id, outs), refused(/\/var\/lib\/k0s holds customers\.db/));
-        w1.files.remove(late);
-        await worker.delete(id, outs);
-        assert.ok(!w1.files.exists("/var/lib/k0s") && !w1.files.exists("/etc/pulumi-mke/node.json"));
-    });
-
-    it("is not reset over files of others in its own data directory, and is once they are elsewhere", async () => {
-        const { id, outs } = await adopted();
-        w1.files.write("/var/lib/k0s/customers.db", "the user's data");
-        await assert.rejects(worker.delete(id, outs), refused(/\/var\/lib\/k0s holds customers\.db/));
-        assert.equal(w1.units.get("k0sworker")?.active, "active");
-        w1.files.remove("/var/lib/k0s/customers.db");
-        await worker.delete(id, outs);
-        assert.equal(w1.units.installed, undefined);
-    });
 });

@@ -4,6 +4,7 @@ import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { HostMaterial, OwnedPath } from "./material";
 import type { MachineIdentity } from "./machine";
+import type { ResetReport } from "./reset-report";
 
 /**
  * One host, over SSH, to look at. It decides nothing. Every method runs one POSIX sh program of the fixed vocabulary in
@@ -104,17 +105,15 @@ export interface Host extends HostView {
      */
     backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive>;
 
+    /** Changes nothing: reports which files a reset would preserve, and whether it could. */
+    checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport>;
     /**
-     * `k0s reset` with the install-time directories. Never throws on exit ≠ 0: the caller decides. `put`: files and directories
-     * of ours, which may lie in them. Where something else does, nothing is reset.
+     * Stops the containers, unmounts everything below the resolved directories, preserves files, and only then runs `k0s reset`.
+     * Does not throw if `k0s reset` fails: the caller decides.
      */
     reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetAnswer>;
-    /**
-     * Removes what k0s and we left: unmounts below the directories first, then only known paths, without following links
-     * or crossing file systems. A directory that holds something else is left as it is; `put` as for `reset`. Answers what it
-     * found and did not remove.
-     */
-    cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<{ readonly left: readonly string[] }>;
+    /** With the same precautions, removes what k0s and pulumi-mke left. */
+    cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpAnswer>;
 }
 
 export interface ExpectedContent {
@@ -138,12 +137,26 @@ export interface InstallDirs {
 }
 
 export interface DirsToEmpty extends InstallDirs {
-    readonly put?: readonly string[];
+    /** Files that are deleted with k0s. Listing a directory does not include its content. */
+    readonly disposable?: readonly string[];
+    /** Path prefixes of logs to preserve. */
+    readonly logs?: readonly string[];
+    /** Files to preserve even if they are disposable or in a directory of k0s. */
+    readonly keys?: readonly string[];
+    /** The node's `--cri-socket`, if it has its own container runtime. */
+    readonly criSocket?: string;
 }
 
-/** `foreign`: paths of what neither k0s nor we put into the directories, for which nothing was reset. */
-export type ResetAnswer =
-    { readonly exitCode: number; readonly output: string } | { readonly foreign: readonly string[] };
+/** Exit code and output of `k0s reset`; absent if the report blocked it. */
+export interface ResetAnswer extends ResetReport {
+    readonly exitCode?: number;
+    readonly output?: string;
+}
+
+export interface CleanUpAnswer extends ResetReport {
+    /** Paths that could not be removed, each with the reason. */
+    readonly left: readonly string[];
+}
 
 export interface TokenRequest {
     readonly k0sPath: string;

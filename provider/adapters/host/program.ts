@@ -43,6 +43,7 @@ export const PROGRAM_NAMES = [
     "find-units",
     "unit",
     "resolve",
+    "check-reset",
     "run-command",
 ] as const;
 
@@ -64,6 +65,7 @@ const LOOKING: ReadonlySet<ProgramName> = new Set([
     "selinux-rules",
     "find-units",
     "resolve",
+    "check-reset",
 ] as const);
 
 export function onlyLooks(name: ProgramName): boolean {

@@ -2,6 +2,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProgramName } from "./program";
 
+const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
+
+/** Functions that only some scripts need, and that are sent only with those. */
+const LIBRARIES: Partial<Record<ProgramName, readonly string[]>> = {
+    "check-reset": RESET_LIBRARIES,
+    reset: RESET_LIBRARIES,
+    "clean-up": RESET_LIBRARIES,
+};
+
 const cache = new Map<string, string>();
 
 /**
@@ -9,7 +18,7 @@ const cache = new Map<string, string>();
  * says what goes in and comes out.
  */
 export function programBody(name: ProgramName): string {
-    return `${script("prelude")}\non_machine\n${script(name)}`;
+    return [script("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(script), script(name)].join("\n");
 }
 
 function script(name: string): string {

@@ -9,6 +9,7 @@ import { backupValues, parseBackupAnswer } from "./backup-answer";
 import type {
     BackupArchive,
     BackupRequest,
+    CleanUpAnswer,
     DirsToEmpty,
     ExpectedContent,
     Host,
@@ -20,6 +21,7 @@ import { joinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine";
 import type { OwnedPath } from "./material";
 import type { ProgramName, ProgramValues } from "./program";
+import { isBlocked, type ResetReport, splitReport } from "./reset-report";
 import type { RootShell } from "./root-shell";
 import { SshMaterial } from "./ssh-material";
 import { SshView } from "./ssh-view";
@@ -158,23 +160,25 @@ class SshHost extends SshView implements Host {
         return parseBackupAnswer(answer.toString()) ?? Promise.reject(this.unexpected("backing up", "no archive"));
     }
 
+    async checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport> {
+        const values = valuesToEmpty(dirs, this.address);
+        const answer = await this.change("check-reset", values, "checking the directories", "failed", deadline);
+        return splitReport(answer.toString()).report;
+    }
+
     async reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetAnswer> {
         const stage = "resetting k0s";
         const values = { K0S: k0sPath, ...valuesToEmpty(dirs, this.address) };
         const bytes = await this.change("reset", values, stage, "failed", deadline);
-        const answer = bytes.toString();
-        if (answer.startsWith("foreign\n")) return { foreign: linesOf(bytes).slice(1) };
-        return this.exitAndOutput(stage, answer);
+        const { report, rest } = splitReport(bytes.toString());
+        return isBlocked(report) ? report : { ...report, ...this.exitAndOutput(stage, rest) };
     }
 
-    async cleanUp(
-        dirs: DirsToEmpty,
-        k0sPath: string,
-        deadline: Deadline,
-    ): Promise<{ readonly left: readonly string[] }> {
+    async cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpAnswer> {
         const values = { ...valuesToEmpty(dirs, this.address), K0S: k0sPath };
         const answer = await this.change("clean-up", values, "cleaning up", "failed", deadline);
-        return { left: linesOf(answer) };
+        const { report, rest } = splitReport(answer.toString());
+        return { ...report, left: linesOf(Buffer.from(rest)) };
     }
 
     /** Of an answer whose first line is an exit code. */

@@ -1,5 +1,5 @@
 import { InputError } from "../../basics/errors";
-import { KUBELET_ENTRIES, namesBelow, OWN_ENTRIES } from "../../model/own-entries";
+import { KUBELET_ENTRIES, OWN_ENTRIES, PRESERVE_DIRECTORY } from "../../model/own-entries";
 import type { NodeKind } from "../../model/inputs";
 import type { DirsToEmpty, InstallDirs } from "./index";
 import type { ProgramValues } from "./program";
@@ -14,14 +14,18 @@ export function dirValues({ dataDir, kubeletRootDir }: InstallDirs): ProgramValu
     return { DATA_DIR: dataDir, KUBELET_ROOT_DIR: kubeletRootDir ?? "" };
 }
 
-/** The same of those that are emptied, with the names that may lie in them then. */
-export function valuesToEmpty({ put = [], ...dirs }: DirsToEmpty, host: string): ProgramValues {
-    const { dataDir, kubeletRootDir } = dirs;
-    const below = namesBelow(dataDir, [...put, ...(kubeletRootDir === undefined ? [] : [kubeletRootDir])]);
+/** The directories that a reset empties, and the lists that `scripts/lib-preserve.sh` reads. */
+export function valuesToEmpty(dirs: DirsToEmpty, host: string): ProgramValues {
+    const { disposable = [], logs = [], keys = [], criSocket = "" } = dirs;
     return {
         ...dirValues(dirs),
-        DATA_ENTRIES: lines([...OWN_ENTRIES, ...below], host),
+        CRI_SOCKET: criSocket,
+        DATA_ENTRIES: lines([...OWN_ENTRIES], host),
         KUBELET_ENTRIES: lines([...KUBELET_ENTRIES], host),
+        DISPOSABLE: lines(disposable, host),
+        LOGS: lines(logs, host),
+        KEYS: lines(keys, host),
+        PRESERVE_DIR: PRESERVE_DIRECTORY,
     };
 }
 

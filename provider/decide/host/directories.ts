@@ -1,13 +1,14 @@
 import type { Directories } from "../../model/host";
 import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
-import { valuesOf } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 import { type Refusal, refuse } from "../plans/refusal";
+import { markerOf } from "../state/identity";
 import { unitOf } from "../state/scenario";
+import { flagValue } from "./reset-files";
 
 /** Where k0s keeps everything (k0s 1.36.3, pkg/constant). */
-const DATA_DIR = "/var/lib/k0s";
+export const DATA_DIR = "/var/lib/k0s";
 
 /**
  * What k0s really runs with: what it says itself, or else what its service starts it with. undefined where neither of them is
@@ -66,13 +67,28 @@ export function foreignContent({ data }: HostFacts): string[] {
     ];
 }
 
-export const FOREIGN_CONTENT = "a directory that a reset empties holds files that neither k0s nor pulumi-mke put there";
+const FOREIGN_CONTENT = "a directory that a reset empties holds files that neither k0s nor pulumi-mke put there";
 
-/** For an add, whose removal would empty them some day, as for a removal. */
+/** For a join: unknown files suggest that the directory is used for something else. */
 export function refuseForeignContent(host: HostFacts): Refusal | undefined {
     const found = foreignContent(host);
     if (found.length === 0) return undefined;
     return { ...refuse(FOREIGN_CONTENT, found, "directories"), advice: "Move them elsewhere, or delete them." };
+}
+
+/**
+ * A reset moves unknown files out of the directories. It must not do so in a `kubeletRootDir` that only the program names: with
+ * no service, status or interrupted operation to confirm it, the directory may belong to another application.
+ */
+export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefined {
+    const { foreignKubelet } = host.data;
+    const isConfirmed = runningDirectories(host) !== undefined || markerOf(host)?.operation !== undefined;
+    if (isConfirmed || foreignKubelet.length === 0) return undefined;
+    const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";
+    return {
+        ...refuse(what, [`kubeletRootDir holds ${foreignKubelet.join(", ")}`], "directories"),
+        advice: "Move these files out of the directory, then run again.",
+    };
 }
 
 interface Statement {
@@ -92,14 +108,8 @@ function statedBy(host: HostFacts): Statement[] {
 }
 
 function startedWith({ args }: UnitFacts): Directories {
-    const dataDir = valueOf(args, "--data-dir") ?? DATA_DIR;
-    return plain(dataDir, valueOf(args, "--kubelet-root-dir") ?? `${dataDir}/kubelet`);
-}
-
-/** In one word with its flag, as `k0s install` writes it, or in the next one. */
-function valueOf(args: readonly string[], name: string): string | undefined {
-    const at = args.indexOf(name);
-    return at < 0 ? valuesOf(args, name).at(-1) : args[at + 1];
+    const dataDir = flagValue(args, "--data-dir") ?? DATA_DIR;
+    return plain(dataDir, flagValue(args, "--kubelet-root-dir") ?? `${dataDir}/kubelet`);
 }
 
 function plain(dataDir: string, kubeletRootDir: string | undefined): Directories {

@@ -1,7 +1,7 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { refuseForeignContent, refuseOtherDirectories } from "../host/directories";
+import { refuseUnconfirmedKubeletRoot, refuseOtherDirectories } from "../host/directories";
 import { type ClusterPins, isOtherMachine, isOurs, markerOf, whichCluster } from "../state/identity";
 import { type KnownController, planLoneStart } from "./lone-controller";
 import { checkClaim } from "./plan-claim";
@@ -28,7 +28,7 @@ export function planEndOfCluster(
     if (claim !== undefined) return claim;
     const { ours, why } = isOurs(host, state, cluster.helper);
     if (!ours) return refuse("the machine is not ours", [why], "other-owner");
-    const unsafe = refuseOtherDirectories({ role, host }) ?? refuseForeignContent(host);
+    const unsafe = refuseOtherDirectories({ role, host }) ?? refuseUnconfirmedKubeletRoot(host);
     if (unsafe !== undefined) return unsafe;
     if (cluster.members.length !== 1) {
         const advice =
@@ -74,7 +74,7 @@ export function planAfterEnd(
         refuseOtherCluster(host, { caFingerprint }) ??
         refuseBesideK0sctl(host) ??
         refuseOtherDirectories({ role, host }) ??
-        refuseForeignContent(host);
+        refuseUnconfirmedKubeletRoot(host);
     return unsafe ?? { kind: "reset" };
 }
 

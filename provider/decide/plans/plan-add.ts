@@ -161,7 +161,7 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal
     };
 }
 
-function refuseOthers(situation: AddSituation, { steps }: Course): Refusal | undefined {
+function refuseOthers(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const owned = ownershipOf(situation);
     // On a blank machine there is nothing to adopt, but a mark still says that somebody else counts on it.
@@ -174,7 +174,7 @@ function refuseOthers(situation: AddSituation, { steps }: Course): Refusal | und
         ...(steps.kind === "join" ? copiedFrom(situation) : []),
     ];
     if (collisions.length > 0) return refuse(`the name ${nodeName} is taken`, collisions, "name-taken");
-    const unfit = steps.kind === "join" ? refuseUnfit(situation) : undefined;
+    const unfit = steps.kind === "join" ? refuseUnfit(situation, undo) : undefined;
     if (unfit !== undefined) return unfit;
     const node = nodeOf(host, cluster, nodeName);
     if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
@@ -183,8 +183,10 @@ function refuseOthers(situation: AddSituation, { steps }: Course): Refusal | und
     return refuse(`the name ${nodeName} is taken`, evidence, "name-taken", true);
 }
 
-function refuseUnfit({ host, cluster, nodeName, role }: AddSituation): Refusal | undefined {
-    return refuseName(host, nodeName, role) ?? refuseTwin(host, cluster) ?? refuseForeignContent(host);
+function refuseUnfit({ host, cluster, nodeName, role }: AddSituation, undo: Undo | undefined): Refusal | undefined {
+    // Undoing an interrupted join preserves unknown files and leaves the directories empty.
+    const occupied = undo?.resetHost === true ? undefined : refuseForeignContent(host);
+    return refuseName(host, nodeName, role) ?? refuseTwin(host, cluster) ?? occupied;
 }
 
 function refuseOwner({ why, advice }: AddPlan["ownership"]): Refusal {

@@ -3,7 +3,7 @@ import type { OperationRecord } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { hasHeartbeat, type Life, lifeOf } from "../state/alive";
 import { describeMember } from "../state/cluster-health";
-import { refuseForeignContent } from "../host/directories";
+import { refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { type Course, toPlan } from "./course";
 import { explainedBy } from "./explained";
 import { leaveWasOurs, type VerdictReport } from "../state/etcd-verdict";
@@ -67,7 +67,7 @@ function refuseTaken(situation: AddSituation, { steps, verdict }: Course): Refus
 /** The last look at what is in the directories before they are emptied (safety.md 15). */
 function refuseCleaning({ host }: AddSituation, course: Course): Course | Refusal {
     const cleans = course.touchesHost && course.steps.machine !== "none";
-    return (cleans ? refuseForeignContent(host) : undefined) ?? course;
+    return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? course;
 }
 
 function chooseCourse(situation: RemovalSituation & AddSituation, seen: Look): Course | Refusal {

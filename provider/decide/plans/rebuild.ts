@@ -65,7 +65,7 @@ function refuseDataElsewhere({
 
 /** The host as a reset leaves it. */
 function blank(host: HostFacts): HostFacts {
-    const { dir, exists, foreign, foreignKubelet } = host.data;
+    const { dir, exists } = host.data;
     const empty = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
     return {
         ...host,
@@ -73,7 +73,7 @@ function blank(host: HostFacts): HostFacts {
         status: { state: "silent", reason: "no socket" },
         runLockHeld: false,
         ca: { pki: undefined, kubelet: undefined, unreadable: false },
-        data: { dir, exists, foreign, foreignKubelet, ...empty },
+        data: { dir, exists, foreign: [], foreignKubelet: [], ...empty },
         tokenFile: "absent",
         marker: undefined,
     };

@@ -1,16 +1,13 @@
 import { DROP_INS } from "../../adapters/k0s/containerd-config";
 import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";
-import type { DirsToEmpty } from "../../adapters/host";
-import { FOREIGN_CONTENT } from "../../decide/host/directories";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
-import { RefusedError } from "../../basics/errors";
 import type { Machine } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
 import { putOn } from "../record-operation";
 import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { takeEnvironment } from "./environment";
+import { handleReport, resetScope } from "./reset-scope";
 
 /** Stops and disables the unit, so that nothing restarts k0s between leaving and resetting (observed.md 2). */
 export const stopService = stage("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
@@ -41,29 +38,22 @@ export const resetHost = stage(
         const { target, inputs, log, hostFacts } = machine;
         const path = hostFacts.binary?.path ?? inputs.k0s.installPath;
         if (hostFacts.binary === undefined) return nothingToDo("k0s is not installed; nothing to reset");
-        const answer = await target.reset(path, dirsOf(machine), deadline);
-        if ("foreign" in answer) throw foreignContent(inputs.host, answer.foreign);
-        const { exitCode, output } = answer;
+        const answer = await target.reset(path, await resetScope(machine, deadline), deadline);
+        handleReport(machine, "resetting", answer);
+        const { exitCode, output = "" } = answer;
+        if (output.includes("reboot is recommended")) {
+            log.line(`k0s recommends rebooting ${inputs.host} to complete the reset`, "quiet");
+        }
         if (exitCode === 0) return;
         output
             .split("\n")
             .slice(-5)
             .forEach((line) => log.line(`  k0s reset: ${line}`, "quiet"));
-        return withWarning(`k0s reset ended with exit ${exitCode}, cleaning up what it left`);
+        return withWarning(
+            `warning: incomplete reset: k0s reset exited with code ${exitCode}; cleaning up what it left`,
+        );
     },
 );
-
-/** They appeared after the decision. Our marker is still there, and the next run goes on with the reset. */
-function foreignContent(host: string, paths: readonly string[]): RefusedError {
-    return new RefusedError({
-        stage: "resetting",
-        host,
-        what: FOREIGN_CONTENT,
-        output: paths.join("\n"),
-        advice: "Nothing was deleted in it. Move them elsewhere, or delete them, and run again: it goes on from here.",
-        topic: "directories",
-    });
-}
 
 /** Removes what k0s and we put on the host and `k0s reset` leaves behind, the marker last. */
 export const cleanFolders = stage(
@@ -72,7 +62,8 @@ export const cleanFolders = stage(
     async (machine: Machine, deadline: Deadline) => {
         const { target, inputs, progress } = machine;
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
-        const { left } = await target.cleanUp(dirsOf(machine), binary, deadline);
+        const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
+        handleReport(machine, "cleaning folders", report);
         const alsoLeft = await takeAway(machine, deadline);
         const all = [...left, ...alsoLeft];
         return all.length === 0 ? "clean" : leftBehind(all);
@@ -90,7 +81,7 @@ export const forgetMachine = stage(
 );
 
 function leftBehind(paths: readonly string[]): Outcome {
-    return withWarning(`could not remove ${paths.join(", ")}`);
+    return withWarning(`warning: incomplete reset: could not remove ${paths.join(", ")}`);
 }
 
 /** Removes what we put on the host beside k0s, and then the marker that names it (safety.md 15). */
@@ -111,9 +102,3 @@ async function takeAway(machine: Machine, deadline: Deadline): Promise<readonly 
 
 /** Left by the cleaning of k0s's folders only because our files were still in them. */
 const EMPTIED = [DROP_INS, "/etc/k0s"];
-
-function dirsOf(machine: Machine): DirsToEmpty {
-    const { dataDir, kubeletRootDir } = machine.inputs;
-    const { files = [], directories = [] } = putOn(machine) ?? {};
-    return { dataDir, ...defined({ kubeletRootDir }), put: [...files, ...directories] };
-}

@@ -21,6 +21,7 @@ const USUAL: ProgramValues = {
     K0S: "/run/fake/k0s",
     DATA_DIR: "/var/lib/k0s",
     DATA_ENTRIES: "pki",
+    PRESERVE_DIR: "/var/lib/preserved",
     KUBELET_ENTRIES: "pods",
     KUBELET_ROOT_DIR: "/var/lib/kubelet",
     DIRECTORY: "/var/lib/there",

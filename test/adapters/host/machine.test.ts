@@ -170,6 +170,7 @@ describe("the guard of an operation", () => {
             "selinux-rules",
             "find-units",
             "resolve",
+            "check-reset",
         ]);
     });
 });

@@ -9,7 +9,7 @@ import { describeHosts, inNamespace } from "../../world/support/namespace";
 
 const DIRS = {
     K0S: "",
-    ...valuesToEmpty({ dataDir: "/var/lib/k0s", put: ["/var/lib/k0s/ours/file"] }, "here"),
+    ...valuesToEmpty({ dataDir: "/var/lib/k0s", disposable: ["/var/lib/k0s/ours/file"] }, "here"),
 };
 
 describeHosts("the programs that clean up and look", () => {
@@ -20,7 +20,7 @@ describeHosts("the programs that clean up and look", () => {
             `mkdir -p /var/lib/user/data "/var/lib/k0s/kubelet/pods/x/volumes/a b" /var/lib/k0s/etcd/member
             echo precious >/var/lib/user/data/file
             mount --bind /var/lib/user/data "/var/lib/k0s/kubelet/pods/x/volumes/a b"
-            ln -s /var/lib/user /var/lib/k0s/kubelet/link
+            ln -s /var/lib/user /var/lib/k0s/kubelet/pods/link
             mkdir -p /run/k0s/containerd/rootfs; mount -t tmpfs tmpfs /run/k0s/containerd/rootfs`,
             `cat /var/lib/user/data/file; ls -d /var/lib/k0s /run/k0s 2>/dev/null || true`,
         );
@@ -46,7 +46,7 @@ describeHosts("the programs that clean up and look", () => {
         assert.deepEqual([exitCode, said, seen], [0, "", ["precious", "0"]]);
     });
 
-    it("empty a data directory that is a mount point, and leave a link to one alone", () => {
+    it("empty a data directory that is a mount point", () => {
         const mounted = inNamespace(
             "clean-up",
             DIRS,
@@ -54,51 +54,6 @@ describeHosts("the programs that clean up and look", () => {
             "ls -A /var/lib/k0s; grep -c ' /var/lib/k0s ' /proc/self/mountinfo",
         );
         assert.deepEqual([mounted.said, mounted.seen], ["", ["1"]]);
-        const linked = inNamespace(
-            "clean-up",
-            DIRS,
-            "rmdir /var/lib/k0s; mkdir /var/lib/other; : >/var/lib/other/file; ln -s other /var/lib/k0s",
-            "ls /var/lib/other",
-        );
-        assert.match(linked.said, /^\/var\/lib\/k0s \(a symbolic link/);
-        assert.deepEqual(linked.seen, ["file"]);
-    });
-
-    it("leave a directory as it is that holds what neither k0s nor we put there", () => {
-        const { said, seen } = inNamespace(
-            "clean-up",
-            { ...DIRS, KUBELET_ROOT_DIR: "/var/lib/kubelet-root" },
-            `mkdir -p /var/lib/k0s/pki /var/lib/k0s/ours /var/lib/kubelet-root/pods /var/lib/kubelet-root/pki
-            : >/var/lib/kubelet-root/customers.db; : >/var/lib/k0s/.pulumi-mke-1`,
-            "ls /var/lib /var/lib/kubelet-root",
-        );
-        assert.match(said, /^\/var\/lib\/kubelet-root \(k0s did not put there: customers\.db \)\n$/);
-        assert.deepEqual(seen, ["/var/lib:", "kubelet-root", "/var/lib/kubelet-root:", "customers.db", "pki", "pods"]);
-    });
-
-    it("reset nothing where a directory holds what neither k0s nor we put there, and all once it does not", () => {
-        const { exitCode, said, seen } = inNamespace(
-            "reset",
-            { ...DIRS, KUBELET_ROOT_DIR: "/var/lib/kubelet-root", K0S: "/run/fake/k0s" },
-            `printf '#!/bin/sh\\necho "$@" >>/run/said; exit 3\\n' >/run/fake/k0s; chmod +x /run/fake/k0s
-            mkdir -p /var/lib/k0s/pki /var/lib/k0s/ours /var/lib/kubelet-root/pods
-            : >/var/lib/k0s/.pulumi-mke-1; : >/var/lib/k0s/.hidden; : >'/var/lib/kubelet-root/customers of 2026.db'`,
-            "cat /run/said 2>/dev/null || true; ls -A /var/lib/k0s /var/lib/kubelet-root",
-        );
-        assert.equal(exitCode, 0);
-        assert.equal(said, "foreign\n/var/lib/k0s/.hidden\n/var/lib/kubelet-root/customers of 2026.db\n");
-        assert.deepEqual(seen, [
-            ...["/var/lib/k0s:", ".hidden", ".pulumi-mke-1", "ours", "pki"],
-            ...["/var/lib/kubelet-root:", "customers of 2026.db", "pods"],
-        ]);
-        const clean = inNamespace(
-            "reset",
-            { ...DIRS, K0S: "/run/fake/k0s" },
-            `printf '#!/bin/sh\\necho "$@"; exit 3\\n' >/run/fake/k0s; chmod +x /run/fake/k0s
-            mkdir -p /var/lib/k0s/pki /var/lib/k0s/ours; : >/var/lib/k0s/.pulumi-mke-1`,
-            ":",
-        );
-        assert.equal(clean.said, "3\nreset --data-dir=/var/lib/k0s");
     });
 
     it("remove services, configuration and logs of k0s, and keep files of others", () => {

@@ -38,26 +38,13 @@ describeOverSshd("k0s on a host over a real sshd", (scene) => {
         await assert.rejects(scene.host.installService(refusing, "worker", [], soon()), /Init already exists/);
     });
 
-    it("answers with the exit code and the words of k0s reset", async () => {
-        const k0s = fakeK0s(scene.directory, "echo $*; echo Error: running >&2; exit 1");
-        assert.deepEqual(await scene.host.reset(k0s, { dataDir: "/d", kubeletRootDir: "/k" }, soon()), {
-            exitCode: 1,
-            output: "reset --data-dir=/d --kubelet-root-dir=/k\nError: running",
-        });
-        const absent = await scene.host.reset(join(scene.directory, "none"), { dataDir: "/d" }, soon());
-        assert.equal("exitCode" in absent && absent.exitCode, 127);
-    });
-
-    it("runs no k0s reset over somebody's files, and names them", async () => {
-        const k0s = fakeK0s(scene.directory, `: >${scene.directory}/said`);
+    it("reports which files a reset would preserve, without moving them", async () => {
         const dataDir = join(scene.directory, "data");
         mkdirSync(join(dataDir, "pki"), { recursive: true });
-        writeFileSync(join(dataDir, "customers.db"), "");
-        const put = [join(dataDir, "ours", "file")];
-        assert.deepEqual(await scene.host.reset(k0s, { dataDir, put }, soon()), {
-            foreign: [join(dataDir, "customers.db")],
-        });
-        assert.ok(!existsSync(join(scene.directory, "said")));
+        for (const name of ["customers.db", "token"]) writeFileSync(join(dataDir, name), "");
+        const { preserved } = await scene.host.checkReset({ dataDir, disposable: [join(dataDir, "token")] }, soon());
+        assert.deepEqual(preserved, [join(dataDir, "customers.db")]);
+        assert.ok(existsSync(join(dataDir, "customers.db")));
     });
 
     it("backs a controller up, sends the archive, and removes it", async () => {

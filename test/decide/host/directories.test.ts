@@ -112,19 +112,17 @@ describe("files of others in the directories that a reset empties", () => {
     const nodes = { cluster: cluster({ nodes: [...cluster().nodes, node("w1")] }) };
     const { data } = workerHost("w1");
 
-    it("refuse a removal before anything is touched", () => {
+    it("do not prevent a removal", () => {
         const facts = workerHost("w1", { data: { ...data, foreign: ["customers.db"] } });
-        const refusal = refused(planRemove(worker({ ...nodes, host: facts })));
-        assert.equal(refusal.topic, "directories");
-        assert.deepEqual(refusal.evidence, ["/var/lib/k0s holds customers.db"]);
+        assert.equal(planRemove(worker({ ...nodes, host: facts })).kind, "remove");
     });
 
-    it("refuse the last controller's too", () => {
+    it("do not prevent the removal of the last controller", () => {
         const last = controllerHost("c3");
         const host = { ...last, data: { ...last.data, foreign: ["customers.db"] } };
         const alone = cluster({ members: [member("c3")] });
         const end = planEndOfCluster(leaving({ host, cluster: alone }), { onLastController: "reset" });
-        assert.equal(end.kind === "refuse" && end.topic, "directories");
+        assert.equal(end.kind, "end-cluster");
     });
 
     it("are nobody's business where the machine is not touched", () => {

@@ -117,7 +117,7 @@ describe("the end of a cluster", () => {
         assert.equal(isAfterEnd(host({ data: { ...data, etcdDatabase: false } }), state), true);
     });
 
-    it("resets the machine where it is provably ours, holds nothing of others, and k0sctl is not at work on it", () => {
+    it("resets the machine where it is provably ours and k0sctl is not at work on it", () => {
         const ended = { ...known, caFingerprint: CA };
         const plan = (change: Partial<HostFacts>) => planAfterEnd(host(change), { role: "controller" }, ended);
         assert.equal(plan({}).kind, "reset");
@@ -127,6 +127,6 @@ describe("the end of a cluster", () => {
         assert.equal(refused(plan({ ca: { ...ca, pki: undefined, unreadable: true } })).topic, "foreign-cluster");
         assert.equal(refused(plan({ k0sctlLock: { holder: "laptop", ageSeconds: 3 } })).topic, "lock-held");
         const data = { ...host().data, foreign: ["/var/lib/k0s/of-others"] };
-        assert.equal(refused(plan({ data })).topic, "directories");
+        assert.equal(plan({ data }).kind, "reset");
     });
 });

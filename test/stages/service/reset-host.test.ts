@@ -8,6 +8,7 @@ import { BINARY, blankHost, controllerHost } from "../../decide/build";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { endOf, notesOf, warningOf } from "../../world/support/outcome";
 
+const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
 const world = (options: SceneOptions = {}): Scene => scene({ hostFacts: controllerHost("c3"), ...options });
 
 describe("stopping k0s", () => {
@@ -38,34 +39,48 @@ describe("resetting a host", () => {
     it("that fails shows its last lines and does not stop the removal", async () => {
         const output = ["1", "2", "3", "4", "5", "6", "7"].join("\n");
         const given = world({ target: { reset: async () => ({ exitCode: 1, output }) } });
-        assert.equal(warningOf(await endOf(given, resetHost)), "k0s reset ended with exit 1, cleaning up what it left");
+        assert.equal(
+            warningOf(await endOf(given, resetHost)),
+            "warning: incomplete reset: k0s reset exited with code 1; cleaning up what it left",
+        );
         assert.deepEqual(
             notesOf(given),
             ["3", "4", "5", "6", "7"].map((line) => `  k0s reset: ${line}`),
         );
     });
 
-    it("that finds somebody's files fails, names them, and leaves the marker for the next run", async () => {
-        const asked: unknown[] = [];
-        const { operation, calls } = world({
-            target: {
-                reset: async (_path, dirs) => {
-                    asked.push(dirs.put);
-                    return { foreign: ["/var/lib/k0s/customers.db"] };
-                },
-            },
+    for (const machine of ["reset", "folders"] as const) {
+        it(`names a mount that remains and keeps the marker for the next run (${machine})`, async () => {
+            const blocked = () => Promise.resolve({ mounted: ["/data/k0s/kubelet/pods/x"], left: [] });
+            const { operation, calls } = world({ target: { reset: blocked, cleanUp: blocked } });
+            await assert.rejects(resetMachine(operation, { machine }), (error: MkeError) => {
+                assert.ok(error instanceof RefusedError);
+                assert.equal(error.topic, "directories");
+                assert.match(error.message, /cannot unmount \/data\/k0s\/kubelet\/pods\/x\n.* run again/);
+                return true;
+            });
+            assert.deepEqual(calls, [READ_CONFIG, `c3 ${machine === "reset" ? "reset" : "cleanUp"} /var/lib/k0s`]);
         });
-        const put = { files: ["/var/lib/k0s/ours"], directories: ["/etc/x"], selinux: [], units: [] };
-        operation.progress.marked = { record: undefined, put };
-        await assert.rejects(resetMachine(operation, { machine: "reset" }), (error: MkeError) => {
-            assert.ok(error instanceof RefusedError && !error.retryable);
-            assert.equal(error.topic, "directories");
-            assert.match(error.message, /^resetting on .*: a directory that a reset empties holds files that neither/);
-            assert.match(error.message, /\n {2}\/var\/lib\/k0s\/customers\.db\n.*Move them elsewhere, .* run again/);
-            return true;
-        });
-        assert.deepEqual(asked, [["/var/lib/k0s/ours", "/etc/x"]]);
-        assert.deepEqual(calls, ["c3 reset /var/lib/k0s"]);
+    }
+
+    it("logs preserved files, disks that were not erased and the advice to reboot at every level", async () => {
+        const answer = {
+            exitCode: 0,
+            output: 'level=warning msg="To ensure a full reset, a node reboot is recommended."',
+            preserved: ["/var/lib/k0s/audit.log"],
+            destination: "/saved",
+            untouched: ["/mnt/etcd"],
+        };
+        const { operation, told } = world({ target: { reset: () => Promise.resolve(answer) } });
+        await resetHost(operation);
+        assert.deepEqual(
+            told.filter(({ from }) => from === "quiet").map(({ text }) => text),
+            [
+                "preserved in /saved on 10.0.0.3 (root only): /var/lib/k0s/audit.log",
+                "warning: the reset did not erase /mnt/etcd",
+                "k0s recommends rebooting 10.0.0.3 to complete the reset",
+            ],
+        );
     });
 
     it("has nothing to run where there is no k0s", async () => {
@@ -79,12 +94,12 @@ describe("cleaning the folders", () => {
     it("takes the program away only where we put it there, and the marker last", async () => {
         const theirs = world();
         assert.equal(await endOf(theirs, cleanFolders), "clean");
-        assert.deepEqual(theirs.calls, ["c3 cleanUp /var/lib/k0s", "c3 removeMarker"]);
+        assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", "c3 removeMarker"]);
 
         const ours = world();
         ours.operation.progress.installedBinary = true;
         await cleanFolders(ours.operation);
-        assert.deepEqual(ours.calls, ["c3 cleanUp /var/lib/k0s /usr/local/bin/k0s", "c3 removeMarker"]);
+        assert.deepEqual(ours.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s /usr/local/bin/k0s", "c3 removeMarker"]);
     });
 
     it("takes away what we put there, inner directories first, once k0s's own folders are gone, and the marker last", async () => {
@@ -93,6 +108,7 @@ describe("cleaning the folders", () => {
         given.operation.progress.marked = { record: undefined, put };
         assert.equal(await endOf(given, cleanFolders), "clean");
         assert.deepEqual(given.calls, [
+            READ_CONFIG,
             "c3 cleanUp /var/lib/k0s",
             "c3 material remove /etc/k0s/a.yaml /etc/x/y /etc/x /etc/k0s/containerd.d /etc/k0s",
             "c3 removeMarker",
@@ -105,12 +121,12 @@ describe("cleaning the folders", () => {
 
     it("says what could not be removed", async () => {
         const given = world({ target: { cleanUp: async () => ({ left: ["/a", "/b"] }) } });
-        assert.equal(warningOf(await endOf(given, cleanFolders)), "could not remove /a, /b");
+        assert.equal(warningOf(await endOf(given, cleanFolders)), "warning: incomplete reset: could not remove /a, /b");
     });
 
     it("keeps the marker when it fails: the host is still ours to clean", async () => {
         const { operation, calls } = world({ target: { cleanUp: () => Promise.reject(new Error("busy")) } });
         await assert.rejects(cleanFolders(operation), /busy/);
-        assert.deepEqual(calls, ["c3 cleanUp /var/lib/k0s"]);
+        assert.deepEqual(calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s"]);
     });
 });

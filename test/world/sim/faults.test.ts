@@ -154,8 +154,8 @@ describe("faults of a simulated cluster", () => {
 
     it("reset is refused while k0s runs, and leaves the configuration when it does not", async () => {
         const values = { K0S: "/usr/local/bin/k0s", ...valuesToEmpty({ dataDir: "/var/lib/k0s" }, "c1") };
-        const refused = (await run("c1", "reset", values)).stdout.toString();
-        assert.equal(refused, "1\nError: another k0s process is still running, please stop k0s before reset");
+        const refused = await run("c1", "reset", values);
+        assert.deepEqual([refused.exitCode, refused.stderr.trim()], [1, "k0s is still running"]);
         sim.find("c1").stopService();
         assert.match((await run("c1", "reset", values)).stdout.toString(), /^0\n/);
         assert.equal(sim.find("c1").files.exists("/var/lib/k0s"), false);

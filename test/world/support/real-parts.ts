@@ -17,6 +17,7 @@ const isRoot = (): boolean => process.getuid?.() === 0;
 const PARTS = {
     root: [isRoot, "run the tests as root"],
     "mount namespaces": [hasMountNamespaces, "run the tests as root"],
+    FUSE: [() => spawnSync("sh", ["-c", ": </dev/fuse"]).status === 0, "modprobe fuse"],
     sshd: [at(SSHD), "apt-get install openssh-server"],
     PerSourcePenalties: [
         () => isOpenSsh(NEWEST_SSHD, 9, 8),

@@ -1,65 +1,16 @@
 #!/bin/sh
 # in:  DATA_DIR, KUBELET_ROOT_DIR ("" = below the data directory), K0S ("" = leave the program alone),
-#      DATA_ENTRIES, KUBELET_ENTRIES (names of k0s's and ours that may lie in these directories, one a line)
-# out: one line for each thing found that could not be removed, with the reason
+#      DATA_ENTRIES, KUBELET_ENTRIES, DISPOSABLE, LOGS, KEYS, PRESERVE_DIR (see lib-preserve.sh)
+# out: report lines, and one line with the reason for each path that could not be removed
 #
-# Removes what k0s and we left on a host, known paths only. Never follows a link, never crosses a mount: what is mounted
-# below a directory is unmounted first, and a directory with a mount left below it is not touched (a bind mount can show
-# a user's data on the same file system), nor is one that holds anything but the names given. A directory that is itself
-# a mount point stays, empty.
+# Removes what k0s and pulumi-mke left on a host, known paths only. Inside a directory it follows no symlink and crosses no
+# mount. A directory that is itself a mount point or the target of a configured symlink stays, empty.
+# shellcheck disable=SC2154 # data, kubelet and run are set by lib-directories.sh
 
 left() {
     printf '%s\n' "$*"
 }
 
-refuse_system_path() {
-    case $1 in
-    *//* | */./* | */../* | */. | */.. | */ | *'
-'*) fail "refusing to clean $1: not a plain absolute path" ;;
-    /bin/* | /boot/* | /dev/* | /proc/* | /sys/* | /usr/bin* | /usr/lib* | /usr/sbin* | /etc/* | /lib/*)
-        fail "refusing to clean $1: it belongs to the system" ;;
-    /run/lock | /run/systemd* | /var/lib | /var/log | /var/cache | /var/spool | /var/tmp | /usr/local | /usr/share)
-        fail "refusing to clean $1: it belongs to the system" ;;
-    /*/*) ;;
-    *) fail "refusing to clean $1: too close to the root" ;;
-    esac
-}
-
-spelled() {
-    printf '%b' "$(printf '%s' "$1" | sed 's/\\\([0-7][0-7][0-7]\)/\\0\1/g')"
-}
-
-unmount_below() {
-    mounts_below "$1" | while IFS= read -r mount; do
-        name=$(spelled "$mount")
-        limited 20 umount "$name" 2>/dev/null || umount -l "$name" 2>/dev/null || true
-    done
-}
-
-# remove_all PATH…: recursively, on one file system, links as links.
-remove_all() {
-    if rm --help 2>&1 | grep -q one-file-system; then
-        rm -rf --one-file-system -- "$@" 2>/dev/null || true
-    else
-        for victim; do
-            if [ -d "$victim" ] && [ ! -L "$victim" ]; then
-                find "$victim" -xdev -depth -type d -exec rmdir {} \; -o -exec rm -f {} + 2>/dev/null || true
-                [ ! -d "$victim" ] || find "$victim" -xdev -depth -type d -exec rmdir {} \; 2>/dev/null || true
-            else
-                rm -f "$victim" 2>/dev/null || true
-            fi
-        done
-    fi
-}
-
-# Its entries, hidden ones too, without the directory itself.
-remove_content() {
-    for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do
-        if [ -e "$entry" ] || [ -L "$entry" ]; then remove_all "$entry"; fi
-    done
-}
-
-# remove_directory DIRECTORY [NAMES]: NAMES, one a line, are all that may lie in it
 remove_directory() {
     [ -e "$1" ] || [ -L "$1" ] || return 0
     if [ -L "$1" ]; then
@@ -70,14 +21,8 @@ remove_directory() {
     # Through a link further up the kernel's list of mounts has another spelling: all checks use the true path.
     true_path=$(cd "$1" && pwd -P)
     refuse_system_path "$true_path"
-    if [ -n "${2:-}" ]; then
-        foreign=$(foreign_in "$true_path" "$2" | tr '\n' ' ')
-        [ -z "$foreign" ] || { left "$1 (k0s did not put there: $foreign)"; return 0; }
-    fi
-    unmount_below "$true_path"
-    if [ -n "$(mounts_below "$true_path")" ]; then
-        left "$1 (still mounted below it: $(mounts_below "$true_path" | tr '\n' ' '))"
-    elif is_mount_point "$true_path"; then
+    unmount_all mounts_below "$true_path"
+    if is_mount_point "$true_path"; then
         remove_content "$true_path"
         [ -z "$(ls -A "$true_path")" ] || left "$1 (some of its content)"
     else
@@ -154,12 +99,9 @@ remove_device_plugins() {
     remove_if_empty /var/lib/kubelet
 }
 
-refuse_system_path "$DATA_DIR"
-[ -z "$KUBELET_ROOT_DIR" ] || refuse_system_path "$KUBELET_ROOT_DIR"
-! run_lock_held || fail 'k0s is still running'
-[ -z "$KUBELET_ROOT_DIR" ] || remove_directory "$KUBELET_ROOT_DIR" "$KUBELET_ENTRIES"
-remove_directory "$DATA_DIR" "$DATA_ENTRIES"
-remove_directory /run/k0s
+release_directories
+for emptied in "$kubelet" "$data" "$run"; do remove_directory "$emptied"; done
+restore_link_targets
 remove_services
 remove_configuration
 remove_logs

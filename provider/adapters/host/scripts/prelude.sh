@@ -128,12 +128,6 @@ run_lock_held() {
     grep -q -F " $lock_id " /proc/locks
 }
 
-# foreign_in DIRECTORY NAMES: what lies there beside these names and our own temporary files; both one a line.
-foreign_in() {
-    # shellcheck disable=SC2010 # the names are compared and shown
-    ls -A "$1" 2>/dev/null | grep -v -x -F -e "$2" | grep -v '^\.pulumi-mke-' || true
-}
-
 # A path as the kernel spells it in lists of mounts: a space is \040.
 as_kernel() {
     case $1 in

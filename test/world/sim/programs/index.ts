@@ -5,6 +5,7 @@ import * as files from "./files";
 import { ownValues, refusedHere } from "./guard";
 import * as k0s from "./k0s";
 import * as material from "./material";
+import { checkReset } from "./preserve";
 import { probe } from "./probe";
 import { type Program, ProgramFailure, type ProgramOutput, Values } from "./program";
 import * as service from "./service";
@@ -29,6 +30,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     journal: service.journal,
     backup: k0s.backup,
     reset: k0s.reset,
+    "check-reset": checkReset,
     "clean-up": k0s.cleanUp,
     "describe-files": material.describeFiles,
     "list-files": material.listFiles,

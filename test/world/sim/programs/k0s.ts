@@ -7,17 +7,13 @@ import { tokenServer } from "../k0s/node-config";
 import type { TokenRole } from "../k0s/token";
 import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
+import { preserveFiles } from "./preserve";
 import { type Program, ProgramFailure } from "./program";
 import { K0S_USERS, requireProgram } from "./service";
 
 const UNIT_NAMES = ["k0scontroller", "k0sworker"] as const;
 /** On stderr of every reset (`reset-after-leave.txt`). */
 const REBOOT_ADVICE = 'level=warning msg="To ensure a full reset, a node reboot is recommended."';
-/** Values that name a directory which is emptied, and what may lie in it. */
-const DIRECTORIES = [
-    ["KUBELET_ROOT_DIR", "KUBELET_ENTRIES"],
-    ["DATA_DIR", "DATA_ENTRIES"],
-] as const;
 const CNI_FILES = ["10-kuberouter.conflist", "10-calico.conflist", "calico-kubeconfig"];
 
 export const tokenCreate: Program = async (host, values) => {
@@ -56,33 +52,25 @@ export const backup: Program = async (host, values) => {
     ].join("");
 };
 
-/** First line the exit code of `k0s reset`, then what it said; or `foreign` and what keeps it from being run. */
+/** The report, then a line with the exit code of `k0s reset`, then its output. */
 export const reset: Program = (host, values) => {
-    const foreign = DIRECTORIES.flatMap(([name, entries]) => {
-        const directory = values.get(name);
-        return foreignIn(host, directory, values.lines(entries)).map((entry) => `${directory}/${entry}\n`);
-    });
-    if (foreign.length > 0) return `foreign\n${foreign.join("")}`;
+    if (host.units.daemon !== undefined) throw new ProgramFailure("k0s is still running");
+    const report = preserveFiles(host, values);
     try {
         requireProgram(host, values.get("K0S"));
     } catch (error) {
-        if (error instanceof ProgramFailure) return `${error.exitCode}\n${error.message}`;
+        if (error instanceof ProgramFailure) return `${report}${error.exitCode}\n${error.message}`;
         throw error;
     }
-    if (host.units.daemon !== undefined) {
-        return "1\nError: another k0s process is still running, please stop k0s before reset";
-    }
     resetHost(host, values.get("DATA_DIR"), values.get("KUBELET_ROOT_DIR") || `${values.get("DATA_DIR")}/kubelet`);
-    return `0\n${REBOOT_ADVICE}`;
+    return `${report}0\n${REBOOT_ADVICE}`;
 };
 
 export const cleanUp: Program = (host, values) => {
     if (host.units.daemon !== undefined) throw new ProgramFailure("k0s is still running");
     const { files } = host;
-    const left = DIRECTORIES.flatMap(([name, entries]) =>
-        cleanDirectory(host, values.get(name), values.lines(entries)),
-    );
-    resetRest(host);
+    const report = preserveFiles(host, values);
+    resetHost(host, values.get("DATA_DIR"), values.get("KUBELET_ROOT_DIR") || `${values.get("DATA_DIR")}/kubelet`);
     for (const path of ["/etc/k0s/k0s.yaml", "/etc/k0s/k0stoken", "/etc/k0s/containerd.toml"]) files.remove(path);
     files.remove(JOIN_GUARD_PATH);
     files.rmdirIfEmpty(posix.dirname(JOIN_GUARD_PATH));
@@ -90,22 +78,8 @@ export const cleanUp: Program = (host, values) => {
     files.rmdirIfEmpty("/etc/k0s");
     for (const path of ["/var/log/containers", "/var/log/pods", "/var/lib/kubelet"]) files.removeTree(path);
     if (values.get("K0S") !== "") files.remove(values.get("K0S"));
-    return left.map((line) => `${line}\n`).join("");
+    return report;
 };
-
-/** What else lies there is somebody's: the directory stays as it is. */
-function cleanDirectory(host: SimHost, directory: string, own: readonly string[]): string[] {
-    if (directory === "") return [];
-    const foreign = foreignIn(host, directory, own);
-    if (foreign.length > 0) return [`${directory} (k0s did not put there: ${foreign.join(" ")} )`];
-    removeDirectory(host, directory);
-    return [];
-}
-
-function foreignIn(host: SimHost, directory: string, own: readonly string[]): string[] {
-    if (directory === "") return [];
-    return host.files.list(directory).filter((name) => !own.includes(name) && !name.startsWith(".pulumi-mke-"));
-}
 
 /** What `k0s reset` removes; a mount point stays, empty. */
 export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string): void {

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { classifyFiles, flagValue } from "../../../provider/decide/host/reset-files";
+
+const NONE = { args: [], references: [], created: [], isLastController: false };
+
+describe("classifying files for a reset", () => {
+    it("finds paths in plain, two-word and nested flags", () => {
+        const args = [
+            "/bin/k0s",
+            "--token-file=/d/a b",
+            "-c",
+            "/d/c",
+            "--kubelet-extra-args=--config=/d/k --v=2 --x /d/x",
+        ];
+        assert.deepEqual(classifyFiles({ ...NONE, args }).disposable, ["/d/a b", "/d/c", "/d/k", "/d/x"]);
+    });
+
+    it("preserves a log and its rotations even if pulumi-mke created it", () => {
+        const references = [
+            { path: "/d/audit.log", from: "spec.api.extraArgs.audit-log-path", use: "output" },
+        ] as const;
+        const files = classifyFiles({ ...NONE, references, created: ["/d/audit.log"] });
+        assert.deepEqual(files, { disposable: ["/d"], logs: ["/d/audit"], keys: [] });
+    });
+
+    it("deletes no file of a last controller whose configuration is unreadable", () => {
+        const unreadable = { ...NONE, references: undefined, created: ["/d/key"] };
+        assert.deepEqual(classifyFiles(unreadable).disposable, ["/d/key"]);
+        assert.deepEqual(classifyFiles({ ...unreadable, isLastController: true }).disposable, []);
+    });
+
+    it("reads the last value of a flag in either form", () => {
+        assert.equal(flagValue(["--config=/a", "-c", "/b", "--configs=/c"], "--config", "-c"), "/b");
+    });
+});

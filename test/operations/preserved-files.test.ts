@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import { PRESERVE_DIRECTORY } from "../../provider/model/own-entries";
+import type { SimHost } from "../world/sim";
+import { impatientLocks, World } from "../world/support/interruption";
+import { controller, worker } from "../world/support/provider";
+
+const DATA = "/var/lib/k0s";
+const LAST = { onLastController: "reset", backup: { skip: true } };
+
+function preserved({ files }: SimHost): string[] {
+    return files.list(PRESERVE_DIRECTORY).flatMap((run) => files.list(`${PRESERVE_DIRECTORY}/${run}${DATA}`));
+}
+
+function addMkectlFiles({ files }: SimHost): void {
+    const extraArgs = {
+        "encryption-provider-config": `${DATA}/encryption.cfg`,
+        "authentication-config": `${DATA}/oidc-config.yaml`,
+        "audit-log-path": `${DATA}/audit.log`,
+    };
+    files.write("/etc/k0s/k0s.yaml", JSON.stringify({ spec: { api: { extraArgs } } }));
+    for (const path of Object.values(extraArgs)) files.write(path, "content");
+}
+
+describe("files in the directories that a reset empties", function () {
+    this.timeout("5m");
+    impatientLocks();
+    let world: World;
+    afterEach(() => world.close());
+
+    it("deletes a controller's configuration files and preserves its audit log", async () => {
+        world = await World.start(["c2", "c3"]);
+        const { id, outs } = await world.create("c3");
+        const c3 = world.sim.find("c3");
+        addMkectlFiles(c3);
+        await controller.delete(id, outs);
+        assert.deepEqual([preserved(c3), c3.files.exists(DATA)], [["audit.log"], false]);
+    });
+
+    it("preserves the last controller's encryption key, and refuses first if it cannot", async () => {
+        world = await World.start([]);
+        const { id, outs } = await world.create("c1", LAST);
+        const c1 = world.sim.find("c1");
+        addMkectlFiles(c1);
+        c1.files.write(PRESERVE_DIRECTORY, "");
+        const before = world.snapshot();
+        await assert.rejects(controller.delete(id, outs), { name: "RefusedError", topic: "directories" });
+        assert.deepEqual(world.snapshot(), before);
+        c1.files.remove(PRESERVE_DIRECTORY);
+        await controller.delete(id, outs);
+        assert.deepEqual(preserved(c1), ["audit.log", "encryption.cfg"]);
+    });
+
+    it("follows an adopted worker's flags, and preserves a file that appears during the removal", async () => {
+        world = await World.start([]);
+        const { sim } = world;
+        sim.addSettled("w1", "worker", {}, [`--token-file=${DATA}/token`, "--cri-socket=remote:/run/cri.sock"]);
+        const w1 = sim.find("w1");
+        w1.files.write(`${DATA}/token`, "used");
+        const { id, outs } = await world.create("w1");
+        let criSocket: string | undefined;
+        sim.onEvent(({ what, values }) => {
+            if (values?.["ACTION"] === "stop") w1.files.write(`${DATA}/customers.db`, "data");
+            criSocket ??= what === "reset" ? values?.["CRI_SOCKET"] : undefined;
+        });
+        await worker.delete(id, outs);
+        assert.deepEqual([preserved(w1), criSocket], [["customers.db"], "remote:/run/cri.sock"]);
+    });
+});
