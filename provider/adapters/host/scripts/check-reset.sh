@@ -9,4 +9,5 @@ announce() {
 
 resolve_directories
 each_to_preserve announce
-require_preservable
+# Volumes are still mounted, and one may hang. The reset measures again after unmounting.
+require_preservable 20

@@ -93,12 +93,14 @@ measure() {
     ! has_line "$measured" "$2" || return 0
     measured=$measured$NEWLINE$2
     [ "$1" = copy ] || [ "$(mount_of "${2%/*}")" != "$store_mount" ] || return 0
-    size=$(limited 20 du -s -k -x "$2" 2>/dev/null | awk 'NR == 1 { print $1 }')
+    size=$(limited "$measure_seconds" du -s -k -x "$2" 2>/dev/null | awk 'NR == 1 { print $1 }')
     needed=$((needed + ${size:-0}))
 }
 
-# Changes nothing. Exits if there are files to preserve and PRESERVE_DIR cannot take them.
+# require_preservable SECONDS: exits if there are files to preserve and PRESERVE_DIR cannot take them. Changes nothing.
+# A directory that takes longer than SECONDS to measure is not counted.
 require_preservable() {
+    measure_seconds=$1
     store=$PRESERVE_DIR
     while [ ! -e "$store" ] && [ ! -L "$store" ]; do store=$(dirname -- "$store"); done
     store=$(resolved "$store")
@@ -129,7 +131,7 @@ save() {
 }
 
 preserve_files() {
-    require_preservable
+    require_preservable 86400
     saved_in=''
     each_to_preserve save
     [ -z "$saved_in" ] || limited 20 sync -f "$saved_in" 2>/dev/null || true
