@@ -46,6 +46,8 @@ export interface HostFacts {
     /** The host's clock when it answered, seconds since 1970. */
     readonly clock: number;
     readonly selinux: "enforcing" | "permissive" | "disabled";
+    /** Set if SELinux is enabled and `semanage` or `restorecon` is not installed. */
+    readonly missingSelinuxTools?: readonly string[];
     readonly init: "systemd" | "openrc" | "other";
     readonly binary: K0sBinary | undefined;
     readonly units: { readonly controller: UnitFacts | undefined; readonly worker: UnitFacts | undefined };
@@ -111,7 +113,7 @@ export interface CaFacts {
 }
 
 export interface DataFacts {
-    /** As it was asked about: the input `dataDir`. */
+    /** The data directory that was probed: the input `dataDir`, or the discovered one. */
     readonly dir: string;
     /** The same of the input `kubeletRootDir`; absent: below the data directory. */
     readonly kubeletRoot?: string;

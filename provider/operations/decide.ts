@@ -14,7 +14,7 @@ import { twinRefusal } from "../decide/host/collisions";
 import { planEndOfCluster } from "../decide/plans/last-controller";
 import { hasBegunBefore } from "../decide/plans/plan-common";
 import { refuseBesideK0sctl } from "../decide/plans/others-at-work";
-import { preflightProblems } from "../decide/host/preflight";
+import { preflightFor, preflightProblems } from "../decide/host/preflight";
 import { planRebuild } from "../decide/plans/rebuild";
 import { isRefusal, NOT_BEGUN_ADVICE, refuse, type Refusal } from "../decide/plans/refusal";
 import { type Repair, repairFor } from "../decide/plans/repair";
@@ -211,10 +211,13 @@ function rebuildingOn(session: Session, situation: Situation, knowledge: Knowled
 
 /** Nothing is removed that could not come back; how much room there is only its reset tells. */
 function unfitToReturn({ inputs }: Session, { cluster: { helper } }: Situation, host: HostFacts): Refusal | undefined {
-    const { role, k0s, preflight } = inputs;
+    const { role, k0s } = inputs;
     const installs = { kind: kindOf(role), version: k0s.version ?? helper.k0sVersion };
     const tooOld = installProblems(installs, helper.k0sVersion);
-    const problems = [...tooOld, ...preflightProblems(host, { ...preflight, minDiskMiB: false }, role)];
+    const problems = [
+        ...tooOld,
+        ...preflightProblems(host, { ...preflightFor(inputs, helper.k0sVersion), minDiskMiB: false }, role),
+    ];
     if (problems.length === 0) return undefined;
     const what = `it cannot be added again: ${problems.join("; ")}`;
     return refuse(what, [], tooOld.length > 0 ? "version-mismatch" : undefined);

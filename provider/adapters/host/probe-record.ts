@@ -16,6 +16,7 @@ const KEYS: Readonly<Record<string, Count>> = {
     "disk-free-kib": "once",
     clock: "once",
     selinux: "once",
+    "selinux-tool-missing": "many",
     init: "once",
     "unit-controller": "maybe",
     "unit-controller-command-b64": "maybe",

@@ -48,6 +48,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     if (record.one("format") !== "1") throw record.misunderstood(`format ${record.one("format")}`);
     const units = { controller: unitFacts(record, "controller"), worker: unitFacts(record, "worker") };
     const status = k0sStatus(record);
+    const missingSelinuxTools = record.all("selinux-tool-missing");
     return allPrintable({
         address,
         machineId: record.one("machine-id"),
@@ -61,6 +62,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         diskFreeMiB: Math.floor(record.number("disk-free-kib") / 1024),
         clock: record.number("clock"),
         selinux: record.oneOf("selinux", ["enforcing", "permissive", "disabled"]),
+        ...(missingSelinuxTools.length > 0 && { missingSelinuxTools }),
         init: record.oneOf("init", ["systemd", "openrc", "other"]),
         binary: binary(record, status),
         units,

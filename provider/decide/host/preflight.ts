@@ -1,5 +1,6 @@
 import type { HostFacts } from "../../model/host";
-import type { Preflight, Role } from "../../model/inputs";
+import type { NodeInputs, Preflight, Role } from "../../model/inputs";
+import { isBeforeMinor } from "../../model/k0s-version";
 
 /** Of those MKE 4 supports and k0s runs on, by `ID` or `ID_LIKE` of os-release. */
 const SUPPORTED_OS = [
@@ -35,9 +36,24 @@ export function preflightProblems(host: HostFacts, preflight: Preflight, role: R
         ...tooSmall("CPUs", host.cpus, preflight.minCpus, ""),
         ...tooSmall("memory", host.memoryMiB, preflight.minMemoryMiB, " MiB"),
         ...tooSmall("free disk", host.diskFreeMiB, preflight.minDiskMiB, " MiB"),
+        ...selinuxProblems(host, role),
         ...cgroupProblems(host, preflight, role),
         ...(look === undefined ? [] : clockProblems(host, preflight, look)),
     ];
+}
+
+/** The checks that apply to the k0s being installed: versions before 1.35 also run on cgroup v1. */
+export function preflightFor(
+    { preflight, k0s }: Pick<NodeInputs, "preflight" | "k0s">,
+    clusterVersion: string,
+): Preflight {
+    return isBeforeMinor(k0s.version ?? clusterVersion, 35) ? { ...preflight, cgroupV2: false } : preflight;
+}
+
+/** The labels are for the container runtime, and only an enforcing host denies access without them. */
+function selinuxProblems({ selinux, missingSelinuxTools: missing }: HostFacts, role: Role): string[] {
+    if (selinux !== "enforcing" || role === "controller" || missing === undefined) return [];
+    return [`SELinux is enforcing, but the host lacks ${missing.join(" and ")}: install policycoreutils-python-utils`];
 }
 
 function osProblems(host: HostFacts, { os }: Preflight): string[] {

@@ -2,7 +2,7 @@ import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { type Versions, versionConflicts } from "../host/component-versions";
-import { preflightProblems } from "../host/preflight";
+import { preflightFor, preflightProblems } from "../host/preflight";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withWorkerTolerance } from "../state/cluster-health";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
 import type { AddPlan, RemovePlan } from "./plan-types";
@@ -20,8 +20,8 @@ export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans"
 export function refuseToBeginAdd({ steps }: AddPlan, host: HostFacts, checked: Checked): Refusal | undefined {
     const { cluster, nodeName, inputs } = checked;
     if (steps.kind !== "join") return refuseVersions(checked);
-    const { role, preflight, k0s } = inputs;
-    const unfit = preflightProblems(host, preflight, role);
+    const { role, k0s } = inputs;
+    const unfit = preflightProblems(host, preflightFor(inputs, cluster.helper.k0sVersion), role);
     if (unfit.length > 0) return { ...refuse(unfit.join("; "), []), stage: "pre-flight" };
     const installs = { kind: kindOf(role), version: k0s.version ?? cluster.helper.k0sVersion };
     return refuseVersions(checked, installs) ?? refuseUnstable(checked, { nodeNames: [nodeName], memberIds: [] });

@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { type ClockLook, preflightProblems } from "../../decide/host/preflight";
+import { type ClockLook, preflightFor, preflightProblems } from "../../decide/host/preflight";
 import { unchanged } from "../../decide/plans/refusal";
 import { RefusedError } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
@@ -11,7 +11,12 @@ import { CHECK_SECONDS } from "../timing";
 export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { inputs } = operation;
     const { host, look } = await lookAtClock(operation, deadline);
-    const problems = preflightProblems(host, inputs.preflight, inputs.role, look);
+    const problems = preflightProblems(
+        host,
+        preflightFor(inputs, operation.cluster.helperFacts.k0sVersion),
+        inputs.role,
+        look,
+    );
     if (problems.length > 0) {
         throw new RefusedError({
             stage: "pre-flight",

@@ -5,7 +5,7 @@ import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import type { HostOperation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
-import { nothingToDo, onlyWhere, stage } from "../stage";
+import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "labelling for SELinux";
@@ -14,11 +14,14 @@ const LABEL_SECONDS = 2 * COMMAND_SECONDS;
 
 /**
  * Where SELinux is enabled: adds the rules that k0s asks for, those that are missing, and labels what is there (MKE 4 "Add nodes",
- * "SELinux labels"). Fails where `semanage` is missing and where the host has another label for the same paths.
+ * "SELinux labels"). Skipped without the tools, which preflight requires if the labels matter.
+ * Fails if the host has another label for the same paths.
  */
 export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { target, hostFacts } = operation;
-    if (!hasSelinux(operation)) return nothingToDo("the host has no SELinux");
+    const missing = hostFacts.missingSelinuxTools;
+    if (missing !== undefined) return withWarning(`skipped: ${missing.join(" and ")} not installed`);
+    if (!canLabel(operation)) return nothingToDo("the host has no SELinux");
     const paths = pathsOf(operation);
     const wanted = selinuxRules(paths);
     const present = new Map((await target.material.selinuxRules(deadline)).map(({ pattern, type }) => [pattern, type]));
@@ -32,7 +35,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: HostOp
 
 /** What k0s unpacked at its first start has the label of its directory until then; left out where the host has no SELinux. */
 export const relabelSelinux = onlyWhere(
-    hasSelinux,
+    canLabel,
     stage("labelling what k0s unpacked", LABEL_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { target } = operation;
         show(operation, await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline));
@@ -50,8 +53,8 @@ export async function unlabelSelinux(machine: Machine, deadline: Deadline): Prom
     show(machine, await material.labelSelinux({ delete: gone, relabel: ["/etc/cni", "/opt/cni"] }, deadline));
 }
 
-function hasSelinux({ hostFacts }: HostOperation): boolean {
-    return hostFacts.selinux !== "disabled";
+function canLabel({ hostFacts }: HostOperation): boolean {
+    return hostFacts.selinux !== "disabled" && hostFacts.missingSelinuxTools === undefined;
 }
 
 function pathsOf({ inputs }: HostOperation): NodePaths {

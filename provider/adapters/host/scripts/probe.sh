@@ -108,7 +108,11 @@ machine() {
     say cgroup "$(cgroup_version)"
     say disk-free-kib "$(disk_free_kib "$DATA_DIR")"
     say clock "$(date +%s)"
-    say selinux "$(selinux)"
+    selinux_mode=$(selinux)
+    say selinux "$selinux_mode"
+    for tool in semanage restorecon; do
+        [ "$selinux_mode" = disabled ] || have "$tool" || say selinux-tool-missing "$tool"
+    done
     say init "$(init_system)"
 }
 

@@ -36,7 +36,8 @@ export abstract class K0sDaemon implements Daemon {
     start(): void {
         this.prepare();
         // k0s's own pre-flight (observed.md 1)
-        if (this.host.options.cgroup === 1 && this.config.enableWorker && !this.config.ignorePreflight) {
+        const isRejected = this.host.options.cgroup === 1 && !/^v1\.3[0-4]\./.test(this.config.version);
+        if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
             return this.crashSoon("Error: pre-flight checks failed: Rejected: cgroup v1 is not supported");
         }
         this.run();

@@ -72,6 +72,7 @@ function machine(host: SimHost): Line[] {
         ["disk-free-kib", diskFreeMiB * 1024],
         ["clock", Math.floor(Date.now() / 1000) + host.world.clockSkew + clockSkew],
         ["selinux", selinux],
+        ...(selinux === "disabled" ? [] : [["selinux-tool-missing", "semanage"] as const]),
         ["init", init],
     ];
 }

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { K0S_VERSION, k0sProgram, type Simulation, startSimulation } from "../world/sim";
+import { created, programOf } from "../world/sim/program-of";
+import { controller, newRun, worker } from "../world/support/provider";
+
+const CASES = [
+    { role: "worker", host: { selinux: "enforcing" }, version: K0S_VERSION, refusal: /pre-flight.*lacks semanage/ },
+    { role: "worker", host: { selinux: "permissive" }, version: K0S_VERSION, refusal: undefined },
+    { role: "controller", host: { selinux: "enforcing" }, version: K0S_VERSION, refusal: undefined },
+    { role: "worker", host: { cgroup: 1 }, version: "v1.35.4+k0s.0", refusal: /pre-flight.*cgroup v2/ },
+    { role: "worker", host: { cgroup: 1 }, version: "v1.33.9+k0s.0", refusal: undefined },
+] as const;
+
+describe("preflight on a host without semanage", () => {
+    let sim: Simulation;
+
+    beforeEach(async () => {
+        newRun();
+        sim = await startSimulation({ speed: 100 });
+    });
+    afterEach(async () => {
+        closeAll();
+        newRun();
+        await sim.close();
+    });
+
+    for (const { role, host, version, refusal } of CASES) {
+        it(`${refusal ? "refuses" : "accepts"} a ${version} ${role} with ${JSON.stringify(host)}`, async () => {
+            sim.host("c1", { address: "10.77.0.11" }).files.write("/usr/local/bin/k0s", k0sProgram(version), 0o755);
+            sim.bootstrapController("c1");
+            const { files } = sim.host("new", { address: "10.77.0.12", ...host });
+            const creation = created(role === "worker" ? worker : controller, programOf(sim, "new", { role }));
+            if (refusal === undefined) assert.equal((await creation).outs["status"], "ready");
+            else await assert.rejects(creation, refusal);
+            assert.equal(files.exists("/etc/pulumi-mke/node.json"), refusal === undefined);
+        });
+    }
+});
