@@ -46,8 +46,13 @@ export function topicAmong(problems: readonly Problem[]): Topic | undefined {
 
 /** The advice of all problems, without duplicates. */
 export function adviceAmong(problems: readonly Problem[]): string[] {
-    return [...new Set(problems.flatMap(({ advice }) => advice ?? []))];
+    const all = new Set(problems.flatMap(({ advice }) => advice ?? []));
+    return all.size === 0 ? [] : [...all, DELETES_RUN_LAST];
 }
+
+const DELETES_RUN_LAST =
+    "If the program already deletes the broken node, Pulumi stopped before that step: run `pulumi up --continue-on-error`, " +
+    "which performs all planned deletes, then `pulumi up` again.";
 
 /** What keeps an operation from starting on a cluster. Empty: it is stable. */
 export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
@@ -143,7 +148,10 @@ function workerLimit({ notReadyWorkers = 0 }: Exempt, workers: number): number {
 }
 
 function toleranceAdvice(count: number): string {
-    return `To continue despite NotReady workers, set \`preflight: { maxNotReadyWorkers: ${count} }\` on this resource.`;
+    return (
+        `To continue despite NotReady workers, set \`preflight: { maxNotReadyWorkers: ${count} }\` on this resource or its component ` +
+        "(if you deleted a standalone resource, restore it for one `pulumi up` to store the setting)."
+    );
 }
 
 /** A machine that was wiped or is gone leaves its Node behind, also where the matrix keeps it in a removal (0a, 1). */

@@ -133,15 +133,20 @@ function someoneElses({ owner, role }: Mark, claim: Claim): Ownership {
               ...common,
               decision: "refuse",
               why: `${why}, and adopt is ${adopt}`,
-              ...defined({ advice: owner === undefined ? undefined : renamedAdvice(owner, role, claim.owner) }),
+              ...defined({ advice: owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner) }),
           };
 }
 
 /** A resource that the program renames, or moves into a component, is another one to Pulumi unless an alias says otherwise. */
-function renamedAdvice(owner: string, kind: NodeKind | undefined, claiming: string): string | undefined {
+function ownerAdvice(owner: string, kind: NodeKind | undefined, claiming: string): string {
     const { stack, parents, name } = partsOf(owner);
     const mine = partsOf(claiming);
-    if (stack !== mine.stack) return undefined;
+    if (stack !== mine.stack) {
+        return (
+            `To move the node to this stack, remove its resource from the program of ${stack} and from that stack's state ` +
+            '(`pulumi state delete`), then set `adopt: "takeOver"` here for one `pulumi up`.'
+        );
+    }
     const quoted = JSON.stringify(name);
     const intro = `The node belongs to the resource ${quoted} of this stack. If you renamed or moved that resource, give the new one the option`;
     const inComponent = "For a host of a component, options go in its entry: `{ host, opts: { aliases } }`.";

@@ -113,8 +113,9 @@ describe("ownership", () => {
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /parent: pulumi\.rootStackResource/);
         const inPool = adviceAgainst("organization/project/dev/acme:index:Pool::w1") ?? "";
         assert.match(inPool, /resource "w1" of this stack.*\{ name: "w1", parent \}.*\(acme:index:Pool\)/);
-        assert.equal(adviceAgainst("organization/project/prod/w1"), undefined);
-        assert.equal(adviceAgainst("organization/other/dev/w1"), undefined);
+        for (const owner of ["organization/project/prod/w1", "organization/other/dev/w1"]) {
+            assert.match(adviceAgainst(owner) ?? "", /^To move the node to this stack.*`adopt: "takeOver"`/);
+        }
     });
 
     it("advises to take over where release 0.1.0 may have marked this very resource, without its component", () => {
