@@ -122,7 +122,7 @@ describe("planning an add", () => {
         const ready = controller({ host: controllerHost("c3", theirs), cluster: cluster() });
         assert.equal(refused(planAdd(ready)).topic, "other-owner");
         assert.equal(refused(planAdd(controller({ host: blankHost("c3", theirs) }))).topic, "other-owner");
-        assert.equal(refused(planAdd(ready)).advice, undefined);
+        assert.match(refused(planAdd(ready)).advice ?? "", /^To move the node to this stack/);
         const ours = { marker: marker("c3", "controller", { owner: "organization/project/dev/x", token: "x" }) };
         const renamed = refused(planAdd(controller({ host: controllerHost("c3", ours), cluster: cluster() })));
         assert.match(renamed.advice ?? "", /aliases: \[\{ name: "x" \}\]/);
