@@ -1,75 +1,98 @@
-/** Inputs that say how to reach the machine and its cluster. */
+/** Inputs that specify how to connect to a host and to its cluster. */
 import type { Input } from "@pulumi/pulumi";
 
-/** How to log in to a host or a bastion host. Names, units and defaults are those of `@pulumi/command`'s connection, but `host`. */
+/** SSH settings of a host or bastion host. Names, units and defaults match the connection of `@pulumi/command`. */
 interface LoginArgs {
-    /** Login name. Anybody but root needs `sudo` on a host, without a password or with `sudoPassword`. Default `root`. */
+    /** SSH user. On a node, a user other than root needs `sudo`, either passwordless or with `sudoPassword`. Default: `root`. */
     user?: Input<string>;
-    /** TCP port of sshd, 1 to 65535. Default 22. */
+    /** SSH port, 1 to 65535. Default: 22. */
     port?: Input<number>;
-    /** Content of a private key, OpenSSH, PEM (PKCS#8 too) or PuTTY's version 2, not a path. Stored as a secret. Error: what cannot be used, or an encrypted key without `privateKeyPassword`. */
+    /**
+     * Contents (not the path) of a private key in OpenSSH, PEM (including PKCS#8) or PuTTY version 2 format. An encrypted key
+     * requires `privateKeyPassword`. Stored as a secret. The key in the environment variable `PULUMI_MKE_PRIVATE_KEY` is tried next.
+     */
     privateKey?: Input<string>;
     /** Passphrase of `privateKey`. Stored as a secret. */
     privateKeyPassword?: Input<string>;
-    /** Login password, tried after the key. Stored as a secret. */
+    /** SSH password, tried after the private keys. Stored as a secret. */
     password?: Input<string>;
     /**
-     * Socket of an SSH agent on the machine that runs Pulumi, tried after a key. Default: that of `SSH_AUTH_SOCK`, where it is set,
-     * tried after all else. A key in the environment (`PULUMI_MKE_PRIVATE_KEY`) is tried too: docs/inputs.md.
+     * Path of an SSH agent socket on the machine that runs Pulumi, tried after the private keys and before `password`.
+     * Default: `SSH_AUTH_SOCK`, tried last.
      */
     agentSocketPath?: Input<string>;
     /**
-     * The key that this host must present: a public key (`ssh-ed25519 AAAA…`) or its fingerprint (`SHA256:…`); a target's is its
-     * own also behind a proxy. Another key ends the operation at once, without a second try. Default: of a node's own host the first
-     * key is remembered and counts for as long as the node lives; of other hosts any key is accepted. `any`: of this one too.
+     * The host key that this host must present, as a public key (`ssh-ed25519 AAAA…`) or a fingerprint (`SHA256:…`). A mismatch
+     * fails the connection without a retry. A bastion host has its own `proxy.hostKey`.
+     *
+     * Default: the first key that the node's own host presents is pinned in state for as long as the node is alive. The keys of
+     * other hosts (helper controllers, bastion hosts) are not verified, except against known_hosts with `openSsh`.
+     *
+     * Set to `"any"` to turn host key verification off: any key is accepted, none is pinned, and known_hosts is ignored.
      */
     hostKey?: Input<string>;
-    /** How many times dialling may fail before that is reported; -1 = until the time limit (`timeouts.connect`). Default 10. */
+    /** Number of times to retry a failed connection attempt; -1 retries until `timeouts.connect` expires. Default: 10. */
     dialErrorLimit?: Input<number>;
-    /** Seconds for one attempt; 0 = no limit of its own. Default 15. */
+    /** Timeout of one connection attempt in seconds; 0 allows up to 120. Default: 15. */
     perDialTimeout?: Input<number>;
 }
 
-/** How to log in to a host. */
+/** SSH connection settings of a host. Changing them never replaces a node. */
 export interface ConnectionArgs extends LoginArgs {
-    /** Only for a connection that is shared with `@pulumi/command`: the host that it is for, once more. Error: another one. */
+    /** Accepted so that a connection object can be shared with `@pulumi/command`. Must equal the `host` it is used for. */
     host?: Input<string>;
-    /** A bastion host to go through. Default: none. */
+    /** A bastion host to connect through. Cannot be combined with `openSsh`. Default: connect directly. */
     proxy?: Input<ProxyConnectionArgs>;
-    /** Password for `sudo`; given to it on its standard input. Stored as a secret. Default: sudo asks for none. */
+    /** Password for `sudo`, passed on standard input. Stored as a secret. Default: `sudo` must not require a password. */
     sudoPassword?: Input<string>;
+    /**
+     * Use the OpenSSH configuration of the machine that runs Pulumi: HostName, User, Port, IdentityFile, IdentityAgent, ProxyJump,
+     * ProxyCommand and known_hosts. `host` may then be an alias, and `user` and `port` default to what `ssh` would use.
+     * The configuration is read for every connection and is not stored in state. Requires `ssh` and `ssh-keygen`. Default: `false`.
+     */
+    openSsh?: Input<boolean | OpenSshArgs>;
 }
 
-/** A bastion host: its address, and the login there. */
+/** Command-line options for `ssh`. Paths may start with `~/`; relative paths start at the Pulumi program's directory. */
+export interface OpenSshArgs {
+    /** Configuration file (`ssh -F`). Must not contain shell metacharacters. Default: `~/.ssh/config` and the system-wide file. */
+    configFile?: Input<string>;
+    /** Path of a private key (`ssh -i`), tried before the configured keys. Only the path is stored in state. */
+    identityFile?: Input<string>;
+    /** ssh_config options that override the configuration file (`ssh -o`). Stored in state, unencrypted unless passed as secrets. */
+    options?: Input<Readonly<Record<string, Input<string>>>>;
+}
+
+/** Address and SSH settings of a bastion host. */
 export interface ProxyConnectionArgs extends LoginArgs {
-    /** Address or name of the bastion host. */
+    /** IP address or DNS name of the bastion host. */
     host: Input<string>;
 }
 
-/** A controller of the cluster, to get help from. */
+/** An existing controller through which the provider can reach etcd and the Kubernetes API. */
 export interface ControllerAddressArgs {
-    /** Its address or name, as seen from the machine that runs Pulumi. */
+    /** IP address or name of the controller for SSH connections. */
     host: Input<string>;
-    /** The login there, where it is another one than `cluster.connection`. */
+    /** SSH settings of this controller. Default: `cluster.connection`. */
     connection?: Input<ConnectionArgs>;
 }
 
-/** The cluster that a node belongs to. No change of it replaces a node. */
+/** The cluster that a node belongs to. Changing these settings never replaces a node. */
 export interface ClusterArgs {
     /**
-     * Controllers of the cluster; at least one: addresses or names, or objects where one has a login of its own. They are asked
-     * in this order, the target of an operation never helps with itself, and those that are blank, unreachable or of another
-     * cluster are passed over. Error: an empty list.
+     * Controllers through which to reach the cluster: addresses, or objects for controllers with their own SSH settings. Must not
+     * be empty. They are tried in order, skipping the node being changed and any host that is unreachable, is not a controller
+     * yet, or belongs to a different cluster.
      */
     controllers: Input<readonly Input<string | ControllerAddressArgs>[]>;
-    /** The login of all controllers that have none of their own. Default: the resource's own `connection`, without its `hostKey`. */
+    /** SSH settings for controllers that have none of their own. Default: the resource's `connection`, without its `hostKey`. */
     connection?: Input<ConnectionArgs>;
-    /** Pin: UID of the cluster's `kube-system` namespace. A controller with another one does not help. Default: what the first contact found. */
+    /** Expected UID of the `kube-system` namespace. A controller with a different UID is not used. Default: pinned on first contact. */
     id?: Input<string>;
-    /** Pin: `sha256:<hex>` of the public key of the cluster's CA. Default: what the first contact found. */
+    /** Expected fingerprint of the cluster CA's public key, `sha256:<hex>`. A controller with a different CA is not used. Default: pinned on first contact. */
     caFingerprint?: Input<string>;
-    /** A removal of a healthy controller that would leave fewer healthy ones is refused before anything is touched. Default 1. */
+    /** Removing a healthy controller is refused, before any change, if fewer healthy controllers than this would remain. Default: 1. */
     minControllers?: Input<number>;
-    /** An addition that would make more controllers is refused before anything is touched. Default 7. */
+    /** Adding a controller is refused, before any change, if the cluster would have more controllers than this. Default: 7. */
     maxControllers?: Input<number>;
 }

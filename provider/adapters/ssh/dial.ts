@@ -5,7 +5,7 @@ import { Client, type ConnectConfig } from "ssh2";
 import { type Deadline, timerLength } from "../../basics/deadline";
 import { ConnectionError, HostKeyError, messageOf, MkeError, type OtherMachineError } from "../../basics/errors";
 import { ANY_KEY } from "../../model/inputs";
-import { type Credentials, credentialsFor, type Login } from "./credentials";
+import type { Login } from "./credentials";
 import {
     KEY_TYPES,
     algorithmsFor,
@@ -17,6 +17,7 @@ import {
 } from "./host-key";
 import { Failure, type Limit, noWayAdvice } from "./failure";
 import { type Bound, movedAway, type Origin, originOf } from "./origin";
+import type { Route } from "./route";
 
 /** A dead connection is noticed after three unanswered probes. */
 const KEEPALIVE_INTERVAL = 10_000;
@@ -33,6 +34,7 @@ const LONGEST_ATTEMPT = 120_000;
 export interface DialedConnection {
     readonly client: Client;
     readonly origin: Origin;
+    readonly user: string;
 }
 
 /** `bound`: whom it must end at; undefined: whom `hostKey` names, or whoever answers. */
@@ -41,26 +43,18 @@ export interface DialTarget {
     readonly bound: Bound | undefined;
 }
 
-/** Makes the stream to speak SSH on: undefined = an own TCP connection. Called for each attempt (a bastion). */
-export type OpenStream = ((deadline: Deadline) => Promise<Duplex>) | undefined;
-
 /**
  * Dials until it works, `dialErrorLimit` is passed or the deadline comes. Wrong credentials, a wrong host key and a
  * ConnectionError that says so are reported at once. Throws ConnectionError, HostKeyError, OtherMachineError, InputError.
  */
-export async function dial(
-    target: DialTarget,
-    login: Login,
-    open: OpenStream,
-    deadline: Deadline,
-): Promise<DialedConnection> {
+export async function dial(target: DialTarget, route: Route, deadline: Deadline): Promise<DialedConnection> {
     const { host, bound } = target;
+    const { login } = route;
     const expected = bound?.hostKey ?? expectedBy(login, host);
-    const credentials = credentialsFor(login, host);
     let pause = FIRST_PAUSE;
     for (let failures = 1; ; failures += 1) {
         try {
-            return await dialWithAnyKey(target, login, credentials, expected, open, deadline);
+            return await dialWithAnyKey(target, route, expected, deadline);
         } catch (error) {
             if (!(error instanceof MkeError) || !error.retryable) throw error;
             const limitReached = login.dialErrorLimit >= 0 && failures > login.dialErrorLimit;
@@ -88,20 +82,21 @@ function expectedBy({ hostKey }: Login, host: string): ExpectedHostKey | undefin
  */
 async function dialWithAnyKey(
     target: DialTarget,
-    login: Login,
-    credentials: Credentials,
+    route: Route,
     expected: ExpectedHostKey | undefined,
-    open: OpenStream,
     deadline: Deadline,
 ): Promise<DialedConnection> {
-    let types = expected?.type === undefined ? KEY_TYPES : [expected.type];
+    const knownHost = expected === undefined ? route.knownHost : undefined;
+    let types = expected?.type === undefined ? (knownHost?.types ?? KEY_TYPES) : [expected.type];
     const presented: Buffer[] = [];
     for (;;) {
-        const attempt = new Attempt(target, login, credentials, expected, types);
+        const attempt = new Attempt(target, route, expected, types);
         try {
-            return await attempt.run(open, deadline);
+            return await attempt.run(deadline);
         } catch (error) {
-            const { wrongKey } = attempt;
+            const { wrongKey, objection } = attempt;
+            if (objection !== undefined) throw objection;
+            if (knownHost?.types !== undefined && isNoCommonKey(error)) throw knownHost.mismatch("no key of that type");
             const noOtherKey = presented.length > 0 || expected?.type !== undefined;
             if (wrongKey === undefined && !(noOtherKey && isNoCommonKey(error))) throw error;
             if (wrongKey !== undefined) presented.push(wrongKey);
@@ -116,31 +111,35 @@ async function dialWithAnyKey(
 class Attempt {
     /** The key the host showed, where it was another than expected. */
     wrongKey: Buffer | undefined;
+    /** Why known_hosts rejects the key. */
+    objection: ConnectionError | undefined;
     private key: Buffer = Buffer.alloc(0);
     private socket: Socket | undefined;
-    private readonly host: string;
     private readonly client = new Client();
     private readonly failure: Failure;
 
     constructor(
         private readonly target: DialTarget,
-        private readonly login: Login,
-        private readonly credentials: Credentials,
+        private readonly route: Route,
         private readonly expected: ExpectedHostKey | undefined,
         private readonly types: readonly string[],
     ) {
-        this.host = target.host;
-        this.failure = new Failure(target.host, login, credentials.ways);
+        this.failure = new Failure(target.host, route.login, route.credentials);
     }
 
-    async run(open: OpenStream, deadline: Deadline): Promise<DialedConnection> {
-        const own = this.login.perDialTimeout > 0 ? this.login.perDialTimeout * 1000 : LONGEST_ATTEMPT;
+    async run(deadline: Deadline): Promise<DialedConnection> {
+        const { login, open } = this.route;
+        const own = login.perDialTimeout > 0 ? login.perDialTimeout * 1000 : LONGEST_ATTEMPT;
         const limit = deadline.within(own);
         const stream = await open?.(limit);
         await this.connect(stream, limit);
         const hostKey = { type: typeOf(this.key), fingerprint: fingerprintOf(this.key) };
         rememberType(hostKey);
-        return { client: this.client, origin: originOf(this.host, this.socket?.remoteAddress, hostKey) };
+        return {
+            client: this.client,
+            user: login.user,
+            origin: originOf(this.address, this.socket?.remoteAddress, hostKey),
+        };
     }
 
     private connect(stream: Duplex | undefined, limit: Deadline): Promise<void> {
@@ -184,7 +183,7 @@ class Attempt {
 
     private config(socket: Duplex): ConnectConfig {
         return {
-            ...this.credentials.config,
+            ...this.route.credentials.config,
             sock: socket,
             algorithms: { serverHostKey: algorithmsFor(this.types) as never },
             keepaliveInterval: KEEPALIVE_INTERVAL,
@@ -198,15 +197,19 @@ class Attempt {
 
     /** Our own, so that we learn which of a name's addresses it reached. */
     private ownSocket(): Socket {
-        const { host, bound } = this.target;
-        return (this.socket = connect({ host: bound?.address ?? host, port: this.login.port }));
+        return (this.socket = connect({ host: this.address, port: this.route.login.port }));
+    }
+
+    private get address(): string {
+        return this.target.bound?.address ?? this.route.hostName;
     }
 
     private verify(key: Buffer): boolean {
         this.key = key;
         const right = this.expected === undefined || this.expected.fingerprint === fingerprintOf(key);
         if (!right) this.wrongKey = key;
-        return right;
+        else this.objection = this.route.knownHost?.objectionTo({ type: typeOf(key), fingerprint: fingerprintOf(key) });
+        return right && this.objection === undefined;
     }
 }
 

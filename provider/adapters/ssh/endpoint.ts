@@ -3,6 +3,7 @@ import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, type MkeError } from "../../basics/errors";
 import type { Connection, ProxyConnection } from "../../model/inputs";
+import { DEFAULT_LOGIN } from "../../model/ssh-login";
 import type { Login } from "./credentials";
 import { keyWith } from "./host-key";
 import { type Bound, type Origin, originKey } from "./origin";
@@ -45,6 +46,11 @@ export class SshEndpoint {
     /** `SHA256:…` of the key the host showed. */
     async hostKeyFingerprint(deadline: Deadline): Promise<string> {
         return (await this.connected(deadline)).origin.hostKey.fingerprint;
+    }
+
+    /** The user that is logged in, which the OpenSSH configuration may determine. */
+    async user(deadline: Deadline): Promise<string> {
+        return (await this.connected(deadline)).user;
     }
 
     /** Starts a command; `onAbort` is called when its deadline passes or its connection breaks. */
@@ -113,10 +119,11 @@ export class SshPool {
     }
 
     private connectionsTo(host: string, login: Login, proxy: ProxyConnection | undefined): SharedConnections {
-        const slot = this.dialSlot(host, login.port);
+        const { port = DEFAULT_LOGIN.port } = login;
+        const slot = this.dialSlot(host, port);
         if (proxy === undefined) return new SharedConnections({ host, login, open: undefined, slot });
         const open = (limit: Deadline): Promise<Duplex> =>
-            new SshEndpoint(this.connectionsThrough(proxy.host, proxy, undefined)).forward(host, login.port, limit);
+            new SshEndpoint(this.connectionsThrough(proxy.host, proxy, undefined)).forward(host, port, limit);
         return new SharedConnections({ host, login, open, slot });
     }
 

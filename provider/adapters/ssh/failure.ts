@@ -1,8 +1,10 @@
-import { ConnectionError, type ErrorDetails, MkeError } from "../../basics/errors";
+import { ConnectionError, type ErrorDetails, InputError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
-import { AGENT, KEY_VARIABLE, type Login } from "./credentials";
+import { AGENT, type Credentials, KEY_VARIABLE } from "./credentials";
 import { Offers } from "./offers";
+import { ProxyError } from "./openssh/proxy";
 import { Questions } from "./questions";
+import type { Route } from "./route";
 
 /** OpenSSH hangs up before everything was tried (`MaxAuthTries`, 6). */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
@@ -27,8 +29,8 @@ export class Failure {
 
     constructor(
         private readonly host: string,
-        private readonly login: Login,
-        private readonly ways: readonly string[],
+        private readonly login: Route["login"],
+        private readonly credentials: Credentials,
     ) {
         this.questions = new Questions(login.password);
     }
@@ -36,7 +38,8 @@ export class Failure {
     readonly hear = (chunk: Buffer): void => void (this.said = chunk.toString("latin1"));
 
     /** ssh2's error, in our words. */
-    describe(cause: Error & { level?: string; code?: string }): ConnectionError {
+    describe(cause: Error & { level?: string; code?: string }): MkeError {
+        if (cause instanceof ProxyError) return this.proxyFailed(cause);
         const isRefused = cause.level === "client-authentication" || TOO_MANY_FAILURES.test(cause.message);
         if (isRefused) return this.notLetIn(cause);
         const missing = this.offers.missing(cause.message);
@@ -90,12 +93,21 @@ export class Failure {
         return new ConnectionError({ stage: "connecting", host: this.host, what, ...details });
     }
 
+    /** A proxy that is not installed is a local fault, which must not make the host count as unreachable. */
+    private proxyFailed({ message: what, kind }: ProxyError): MkeError {
+        const advice = `Check that \`ssh ${this.host}\` works without a prompt, with the same configuration, on the machine that runs Pulumi.`;
+        if (kind === "not-started") return new InputError({ stage: "connecting", host: this.host, what, advice });
+        return this.for(what, { advice, retryable: kind === "exited" });
+    }
+
     private notLetIn(cause: Error): ConnectionError {
+        const { ways, skipped } = this.credentials;
         const { open } = this.questions;
         const asked = open === undefined ? "" : `; it also asks "${open}", which has no answer here`;
-        const agent = this.ways.includes(AGENT) ? " Certificates and FIDO keys of an agent cannot be used." : "";
-        return this.for(`the host does not let ${this.login.user} in (tried: ${this.ways.join(", ")})${asked}`, {
+        const agent = ways.includes(AGENT) ? " Certificates and FIDO keys of an agent cannot be used." : "";
+        return this.for(`the host does not let ${this.login.user} in (tried: ${ways.join(", ")})${asked}`, {
             advice: `Check connection.user and the credentials; is the public key in the user's authorized_keys?${agent} ${ROTATED}`,
+            output: skipped.length === 0 ? undefined : skipped.join("\n"),
             retryable: false,
             cause,
         });

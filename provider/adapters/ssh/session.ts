@@ -4,6 +4,7 @@ import type { Client, ClientChannel } from "ssh2";
 import { withPort } from "../../model/addresses";
 import { before, type Deadline, timerLength } from "../../basics/deadline";
 import { ConnectionError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
+import type { DialedConnection } from "./dial";
 import { whyBroken } from "./failure";
 import type { Origin } from "./origin";
 import { exitOf, type RemoteCommand } from "./run";
@@ -35,6 +36,9 @@ export interface SshSessionEvents {
 
 /** One living SSH connection: commands and forwarded ports, each within its deadline. */
 export class SshSession {
+    readonly origin: Origin;
+    readonly user: string;
+    private readonly client: Client;
     private readonly commands = new Queue(MAX_COMMANDS);
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
     private open = 0;
@@ -46,10 +50,12 @@ export class SshSession {
 
     constructor(
         readonly host: string,
-        readonly origin: Origin,
-        private readonly client: Client,
+        { client, origin, user }: DialedConnection,
         private readonly events: SshSessionEvents,
     ) {
+        this.client = client;
+        this.origin = origin;
+        this.user = user;
         client.on("error", (error) => this.lose(whyBroken(error)));
         client.once("close", () => this.lose("the connection was closed"));
     }

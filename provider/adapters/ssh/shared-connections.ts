@@ -1,12 +1,13 @@
-import type { Duplex } from "node:stream";
 import { before, type Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
+import { DEFAULT_LOGIN } from "../../model/ssh-login";
 import type { Login } from "./credentials";
 import { dial } from "./dial";
 import { noWayAdvice } from "./failure";
 import { type Bound, originKey } from "./origin";
 import type { Queue } from "../../basics/queue";
+import { type OpenStream, resolveRoute } from "./route";
 import { SshSession } from "./session";
 
 /** An unused connection that nobody keeps stays this long: a thousand of them would take more memory than all else. */
@@ -20,7 +21,7 @@ export interface Way {
     readonly host: string;
     readonly login: Login;
     /** Through a bastion; undefined: an own TCP connection. */
-    readonly open: ((deadline: Deadline) => Promise<Duplex>) | undefined;
+    readonly open: OpenStream | undefined;
     /** Connections to one server that are not logged in yet are limited. */
     readonly slot: Queue;
 }
@@ -31,6 +32,7 @@ export class SharedConnections {
     private readonly dialling = new Map<string, Promise<SshSession>>();
     /** Of the dialling that goes on. */
     private lastFailure: string | undefined;
+    private resolvedPort: number | undefined;
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
     private readonly keepers = new Set<object>();
 
@@ -111,14 +113,16 @@ export class SharedConnections {
                 this.lastFailure = failure;
                 deadline.tell(failure);
             });
-            const { client, origin: reached } = await dial({ host, bound }, login, open, heard);
+            const route = await resolveRoute(host, login, open, deadline);
+            this.resolvedPort = route.login.port;
+            const dialed = await dial({ host, bound }, route, heard);
             this.lastFailure = undefined;
-            const session: SshSession = new SshSession(host, reached, client, {
+            const session: SshSession = new SshSession(host, dialed, {
                 onBusy: () => this.busy(session),
                 onIdle: () => this.idle(session),
                 onRetired: () => this.forget(session),
             });
-            this.living.set(originKey(reached), session);
+            this.living.set(originKey(session.origin), session);
             this.idle(session);
             return session;
         } finally {
@@ -150,7 +154,7 @@ export class SharedConnections {
     }
 
     private gaveUp({ input }: Deadline): ConnectionError {
-        const { port } = this.way.login;
+        const port = this.resolvedPort ?? this.way.login.port ?? DEFAULT_LOGIN.port;
         const why = this.lastFailure === undefined ? "no answer yet" : firstLine(this.lastFailure);
         return new ConnectionError({
             stage: "connecting",

@@ -1,0 +1,136 @@
+import { createHash } from "node:crypto";
+import { hostname, userInfo } from "node:os";
+import type { Deadline } from "../../../basics/deadline";
+import type { Connection, OpenSshSettings } from "../../../model/inputs";
+import { SHELL_SAFE_NAME } from "../../../model/ssh-login";
+import { configError, runTool, summarize } from "./tool";
+
+/** The effective configuration of one host, as `ssh -G` prints it. */
+export interface HostConfig {
+    /** The `host` input. */
+    readonly alias: string;
+    readonly hostName: string;
+    readonly user: string;
+    readonly port: number;
+    /** With tokens not yet expanded. */
+    readonly identityFiles: readonly string[];
+    readonly identitiesOnly: boolean;
+    readonly identityAgent: string | undefined;
+    /** With tokens not yet expanded. */
+    readonly proxyCommand: string | undefined;
+    readonly proxyJump: string | undefined;
+    readonly hostKeyAlias: string | undefined;
+    /** Paths separated by spaces, unquoted. */
+    readonly knownHostsFiles: string;
+    /** `true`, `false`, `ask` or `accept-new`. */
+    readonly strictHostKeyChecking: string | undefined;
+}
+
+type Overrides = Pick<Connection, "user" | "port">;
+
+/** Lets OpenSSH evaluate its own configuration, including `Match`, `Include` and the system-wide file. */
+export async function readConfig(
+    host: string,
+    overrides: Overrides,
+    settings: OpenSshSettings,
+    deadline: Deadline,
+): Promise<HostConfig> {
+    const { exitCode, stdout, stderr } = await runTool(
+        "ssh",
+        queryArguments(host, overrides, settings),
+        host,
+        deadline,
+    );
+    if (exitCode !== 0) {
+        const advice = "Correct the OpenSSH configuration or `connection.openSsh`.";
+        throw configError(host, `\`ssh -G\` failed: ${summarize(stderr)}`, advice);
+    }
+    const lines = stdout.split(/\r?\n/);
+    const all = (name: string): string[] =>
+        lines.filter((line) => line.startsWith(`${name} `)).map((line) => line.slice(name.length + 1));
+    const optional = (name: string): string | undefined => all(name).find((value) => value !== "none");
+    const unsupported = (name: string, off: string): Error =>
+        configError(
+            host,
+            `${name} is not supported`,
+            `Set \`connection.openSsh.options.${name}\` to "${off}" to connect without it.`,
+        );
+    if (optional("proxyusefdpass") === "yes" && optional("proxycommand") !== undefined)
+        throw unsupported("ProxyUseFdpass", "no");
+    if (optional("revokedhostkeys") !== undefined) throw unsupported("RevokedHostKeys", "none");
+    if (optional("knownhostscommand") !== undefined) throw unsupported("KnownHostsCommand", "none");
+    return {
+        alias: host,
+        hostName: all("hostname")[0] ?? host,
+        user: all("user")[0] ?? userInfo().username,
+        port: Number(optional("port")),
+        identityFiles: all("identityfile").filter((path) => path !== "none"),
+        identitiesOnly: optional("identitiesonly") === "yes",
+        identityAgent: all("identityagent")[0],
+        proxyCommand: optional("proxycommand"),
+        proxyJump: optional("proxyjump"),
+        hostKeyAlias: optional("hostkeyalias"),
+        knownHostsFiles: [...all("userknownhostsfile"), ...all("globalknownhostsfile")].join(" "),
+        strictHostKeyChecking: optional("stricthostkeychecking"),
+    };
+}
+
+/** The names are validated here because `ssh -G` itself passes them to the shell of a `Match exec`. */
+export function queryArguments(host: string, { user, port }: Overrides, settings: OpenSshSettings): string[] {
+    const { identityFile, options = {} } = settings;
+    return [
+        ...["-G", "-T", ...configArguments(settings)],
+        ...(user === undefined ? [] : ["-l", shellSafe(user, host)]),
+        ...(port === undefined ? [] : ["-p", String(port)]),
+        // Unlike -i, this keeps a missing file in the list, so that an authentication error can name it.
+        ...(identityFile === undefined ? [] : ["-o", `IdentityFile="${identityFile.replace(/["\\]/g, "\\$&")}"`]),
+        ...Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]),
+        ...["--", shellSafe(host, host)],
+    ];
+}
+
+export function configArguments({ configFile }: OpenSshSettings): string[] {
+    return configFile === undefined ? [] : ["-F", expandHome(configFile)];
+}
+
+/** Like OpenSSH, uses the password database rather than $HOME. */
+export function expandHome(path: string): string {
+    return path.replace(/^~(?=\/|$)/, () => userInfo().homedir);
+}
+
+/** Expands the tokens of ssh_config(5) that `ssh -G` leaves in IdentityFile and ProxyCommand. */
+export function expandTokens(text: string, config: HostConfig, kind: "path" | "command"): string {
+    const tokens = tokensOf(config);
+    return text.replace(/%(.?)|\$\{(\w+)\}/g, (match: string, letter?: string, variable: string = "") => {
+        if (letter === undefined) return kind === "path" ? (process.env[variable] ?? match) : match;
+        if (letter === "%") return "%";
+        const value = tokens[letter];
+        if (value === undefined)
+            throw configError(config.alias, `unknown token ${match}`, "Write %% for a percent sign.");
+        return kind === "command" ? shellSafe(value, config.alias) : value;
+    });
+}
+
+function tokensOf({
+    alias,
+    hostName,
+    port,
+    user,
+    hostKeyAlias,
+    proxyJump = "",
+}: HostConfig): Readonly<Record<string, string>> {
+    const { homedir, uid, username } = userInfo();
+    const local = hostname();
+    return {
+        ...{ h: hostName, n: alias, p: String(port), r: user, k: hostKeyAlias ?? alias, j: proxyJump },
+        ...{ d: homedir, i: String(uid), u: username, l: local, L: local.replace(/\..*/, "") },
+        C: createHash("sha1").update(`${local}${hostName}${port}${user}`).digest("hex"),
+    };
+}
+
+/** A token may stand inside any number of quotes (`sh -c "… %h"`), so no quoting is safe. Names that need it are rejected. */
+function shellSafe(name: string, host: string): string {
+    if (SHELL_SAFE_NAME.test(name)) return name;
+    const advice = "With `connection.openSsh`, host and user names may contain only letters, digits and _ . : @ + -.";
+    throw configError(host, `the name ${JSON.stringify(name)} cannot be passed to a shell safely`, advice);
+}

@@ -1,0 +1,109 @@
+import { existsSync, statSync } from "node:fs";
+import type { Deadline } from "../../../basics/deadline";
+import { ConnectionError, HostKeyError } from "../../../basics/errors";
+import { fingerprintOf, type HostKey, KEY_TYPES } from "../host-key";
+import { expandHome, type HostConfig } from "./config";
+import { configError, runTool, summarize } from "./tool";
+
+interface Entry extends HostKey {
+    /** `@revoked` or `@cert-authority`. */
+    readonly marker: string | undefined;
+    readonly file: string;
+}
+
+/** What the known_hosts files record for one host. They are never written. */
+export class KnownHost {
+    private readonly keys: readonly Entry[];
+
+    constructor(
+        private readonly config: HostConfig,
+        private readonly name: string,
+        private readonly entries: readonly Entry[],
+    ) {
+        this.keys = entries.filter(({ marker, type }) => marker === undefined && KEY_TYPES.includes(type));
+    }
+
+    /** The recorded key types, best first; undefined if the host has no entry. */
+    get types(): readonly string[] | undefined {
+        return this.keys.length === 0
+            ? undefined
+            : KEY_TYPES.filter((type) => this.keys.some((key) => key.type === type));
+    }
+
+    /** Why the key must be rejected, if it must. A type without an entry is only negotiated for a key that state has pinned. */
+    objectionTo({ type, fingerprint }: HostKey): ConnectionError | undefined {
+        const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);
+        if (revoked !== undefined) {
+            return new HostKeyError({
+                stage: "connecting",
+                host: this.config.alias,
+                what: `the host key ${type} ${fingerprint} is revoked in ${revoked.file}`,
+                advice: "Give the machine a new host key.",
+            });
+        }
+        if (this.keys.length === 0) return this.objectionToUnknownHost();
+        const sameType = this.keys.filter((key) => key.type === type);
+        const isAccepted = sameType.length === 0 || sameType.some((key) => key.fingerprint === fingerprint);
+        return isAccepted ? undefined : this.mismatch(`${type} ${fingerprint}`);
+    }
+
+    mismatch(presented: string): HostKeyError {
+        const files = [...new Set(this.keys.map(({ file }) => file))].join(", ");
+        return new HostKeyError({
+            stage: "connecting",
+            host: this.config.alias,
+            what: `the host key does not match the entry for ${this.name} in ${files}: the host presented ${presented}`,
+            advice:
+                "If the machine has a new key, replace that entry (see `ssh-keygen -R`) or set `connection.hostKey`. " +
+                "Otherwise, stop: this may be a man-in-the-middle attack.",
+        });
+    }
+
+    /** Not a HostKeyError: a missing entry is no evidence of a different machine. */
+    private objectionToUnknownHost(): ConnectionError | undefined {
+        const { alias, strictHostKeyChecking: strict } = this.config;
+        const hasAuthority = this.entries.some(({ marker }) => marker === "@cert-authority");
+        if (strict !== "true" && !(hasAuthority && strict === "ask")) return undefined;
+        const reason = hasAuthority
+            ? "host certificates (@cert-authority) are not supported"
+            : "StrictHostKeyChecking is yes";
+        return new ConnectionError({
+            stage: "connecting",
+            host: alias,
+            what: `known_hosts has no key for ${this.name}, and ${reason}`,
+            advice: "Add the host's key to known_hosts, set `connection.hostKey`, or use `StrictHostKeyChecking accept-new`.",
+            retryable: false,
+        });
+    }
+}
+
+/** `ssh-keygen -F` does the matching, which covers hashed names, wildcards and negations. */
+export async function readKnownHost(config: HostConfig, deadline: Deadline): Promise<KnownHost> {
+    const { alias, hostName, port, hostKeyAlias } = config;
+    const name = hostKeyAlias ?? (port === 22 ? hostName : `[${hostName}]:${port}`);
+    const entries = existingFiles(config.knownHostsFiles).map(async (file) => {
+        const { exitCode, stdout, stderr } = await runTool("ssh-keygen", ["-F", name, "-f", file], alias, deadline);
+        // Exit code 1 means "not found".
+        if (exitCode > 1)
+            throw configError(alias, `cannot search ${file}: ${summarize(stderr)}`, "Make the file readable.");
+        const lines = stdout.split("\n").filter((line) => line.trim() !== "" && !line.startsWith("#"));
+        return lines.map((line) => entryOf(line, file));
+    });
+    return new KnownHost(config, name, (await Promise.all(entries)).flat());
+}
+
+function entryOf(line: string, file: string): Entry {
+    const words = line.trim().split(/\s+/);
+    const marker = words[0]?.startsWith("@") === true ? words.shift() : undefined;
+    const [, type = "", key = ""] = words;
+    return { marker, file, type, fingerprint: fingerprintOf(Buffer.from(key, "base64")) };
+}
+
+/** `ssh -G` does not quote paths that contain spaces, so every run of consecutive words is a candidate. */
+function existingFiles(list: string): string[] {
+    const words = list.split(" ");
+    const candidates = words.flatMap((_, start) =>
+        words.slice(start).map((__, length) => expandHome(words.slice(start, start + length + 1).join(" "))),
+    );
+    return [...new Set(candidates)].filter((path) => existsSync(path) && statSync(path).isFile());
+}

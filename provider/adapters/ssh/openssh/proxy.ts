@@ -1,0 +1,124 @@
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { Duplex } from "node:stream";
+import { Queues } from "../../../basics/queue";
+import type { OpenSshSettings } from "../../../model/inputs";
+import { Tail } from "../run";
+import { configArguments, type HostConfig } from "./config";
+import { summarize } from "./tool";
+
+const STDERR_KEPT = 1024;
+/** Milliseconds for a proxy to send the disconnect message. */
+const FLUSH_TIME = 200;
+/** Milliseconds to wait for the exit status of a proxy whose output has ended. */
+const EXIT_TIME = 2_000;
+
+/** Below sshd's default MaxStartups of 10, above which it drops connections. */
+const JUMP_LOGINS_AT_ONCE = 8;
+/** Milliseconds after which a login frees its slot anyway, so that dead targets do not hold up the others. */
+const JUMP_LOGIN_TIME = 1_000;
+const jumpLogins = new Queues();
+
+/** Exit codes of a shell that cannot execute or find a command. */
+const NOT_EXECUTABLE = [126, 127];
+const LOGIN_REJECTED = /Host key verification failed|Permission denied \(/;
+
+/** The proxy process ended. The message never includes its command line, which may contain credentials. */
+export class ProxyError extends Error {
+    constructor(
+        message: string,
+        readonly kind: "not-started" | "rejected" | "exited",
+    ) {
+        super(message);
+    }
+}
+
+/** Runs the command as OpenSSH does: in the user's shell. */
+export function proxyCommand(command: string): () => Promise<Duplex> {
+    const shell = process.env["SHELL"] || "/bin/sh";
+    return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`]));
+}
+
+/** Leaves the jump hosts to `ssh -W`, so that their whole configuration applies. */
+export function proxyJump(
+    { hostName, port }: HostConfig,
+    chain: string,
+    settings: OpenSshSettings,
+): () => Promise<Duplex> {
+    const hops = chain.split(",");
+    // `ssh -G` prints the last hop as [user@]host[:port]. Only a URI can give a destination its port.
+    const last = (hops.pop() ?? "").replace(/^.*(?=@)/, encodeURIComponent);
+    const args = [
+        ...configArguments(settings),
+        ...(hops.length === 0 ? [] : ["-J", hops.join(",")]),
+        ...["-o", "BatchMode=yes", "-W", `[${hostName}]:${port}`, "--", `ssh://${last}`],
+    ];
+    return () =>
+        new Promise((resolve, reject) => {
+            const logIn = (): Promise<void> => {
+                const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args);
+                resolve(stream);
+                return stream.untilResponse(JUMP_LOGIN_TIME);
+            };
+            jumpLogins.run(hops[0] ?? last, JUMP_LOGINS_AT_ONCE, () => undefined, logIn).catch(reject);
+        });
+}
+
+/** The standard input and output of a proxy process, which ends with the stream. */
+class ProxyStream extends Duplex {
+    private readonly child: ChildProcessWithoutNullStreams;
+
+    constructor(label: string, file: string, args: readonly string[]) {
+        super();
+        // Detached from the terminal, so that a prompt fails instead of hanging behind Pulumi's display.
+        const child = (this.child = spawn(file, args, { detached: true }));
+        const stderr = new Tail(child.stderr, STDERR_KEPT);
+        const exited = (code: number | null, signal: string | null): void => {
+            const output = summarize(stderr.toString());
+            const message = `${label} exited (${code ?? signal})${output === "" ? "" : `: ${output}`}`;
+            const kind = LOGIN_REJECTED.test(stderr.toString()) ? "rejected" : "exited";
+            this.destroy(new ProxyError(message, NOT_EXECUTABLE.includes(code ?? 0) ? "not-started" : kind));
+        };
+        // The process may fail before the SSH client listens, and a broken pipe is reported through its exit.
+        for (const stream of [this, child.stdin]) stream.on("error", () => undefined);
+        child.stdout.on("data", (chunk: Buffer) => {
+            if (!this.push(chunk)) child.stdout.pause();
+        });
+        child.on("error", ({ message }) => this.destroy(new ProxyError(`${label}: ${message}`, "not-started")));
+        child.once("close", exited);
+        // A ControlPersist master keeps stderr open, in which case "close" never comes.
+        child.stdout.once("end", () =>
+            setTimeout(() => exited(child.exitCode, child.signalCode ?? "end of output"), EXIT_TIME).unref(),
+        );
+    }
+
+    /** Resolves at the first output, when the stream closes, or after this many milliseconds. */
+    untilResponse(limit: number): Promise<void> {
+        return new Promise((resolve) => {
+            this.child.stdout.once("data", () => resolve());
+            this.once("close", resolve);
+            setTimeout(resolve, limit).unref();
+        });
+    }
+
+    override _read(): void {
+        this.child.stdout.resume();
+    }
+
+    override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
+        this.child.stdin.write(chunk, () => done());
+    }
+
+    /** ssh2 never destroys a stream that it has ended, and some proxies ignore the end of their input or have stopped reading. */
+    override end(): this {
+        setTimeout(() => this.destroy(), FLUSH_TIME).unref();
+        return super.end();
+    }
+
+    override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+        const { child } = this;
+        for (const stream of [child.stdin, child.stdout, child.stderr]) stream.destroy();
+        child.kill("SIGHUP");
+        child.unref();
+        done(error);
+    }
+}

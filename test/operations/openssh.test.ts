@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { check } from "../../provider/inputs/check";
+import type { Bag } from "../../provider/model/bag";
+import { startSimulation } from "../world/sim";
+import { created } from "../world/sim/program-of";
+import { PROGRAM } from "../world/support/node-bags";
+import { controller, newRun } from "../world/support/provider";
+import { skipWithout } from "../world/support/real-parts";
+import { TestSshConfig } from "../world/support/ssh-config";
+
+describe("a node with connection.openSsh", () => {
+    const limits = { dialErrorLimit: 10, perDialTimeout: 15 };
+    const checkedConnection = (connection: Bag): unknown =>
+        check("worker", { ...PROGRAM, connection }).inputs["connection"];
+
+    it("gets no default user or port", () => {
+        assert.deepEqual(checkedConnection({ openSsh: true }), { ...limits, openSsh: true });
+        assert.deepEqual(checkedConnection({ openSsh: false }), { ...limits, openSsh: false, user: "root", port: 22 });
+    });
+
+    it("is refused in the preview if its settings are invalid", () => {
+        for (const [changes, property] of [
+            [{ connection: { openSsh: "yes" } }, "connection.openSsh"],
+            [{ connection: { openSsh: true, proxy: { host: "b" } } }, "connection.proxy"],
+            [{ connection: { openSsh: true, user: "a;b" } }, "connection.user"],
+            [{ connection: { openSsh: { configFile: "a;b" } } }, "connection.openSsh.configFile"],
+            [{ connection: { openSsh: { options: { "User x": "y" } } } }, "connection.openSsh.options"],
+            [{ host: "my_alias" }, "host"],
+            [{ cluster: { controllers: ["my_alias"] } }, "cluster.controllers[0]"],
+        ] as const) {
+            const { failures } = check("worker", { ...PROGRAM, ...changes });
+            assert.deepEqual(
+                failures.map((failure) => failure.property),
+                [property],
+            );
+        }
+    });
+
+    it("is added, refreshed and removed by alias through a ProxyCommand, with no key or command in state", async function () {
+        skipWithout(this, "sshd");
+        newRun();
+        const sim = await startSimulation({ speed: 30 });
+        const config = new TestSshConfig();
+        try {
+            const lines: string[] = [];
+            for (const index of [1, 2]) {
+                sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+                const { host, port, user, privateKey } = await sim.directConnectionArgs(`c${index}`);
+                lines.push(`Host node_${index}`, `HostName ${host}`, `Port ${port}`, `User ${user}`);
+                lines.push(
+                    `IdentityFile ${config.file(`key${index}`, privateKey)}`,
+                    `ProxyCommand ${config.relay} %h %p`,
+                );
+            }
+            sim.bootstrapController("c1");
+            const connection = { openSsh: { configFile: config.write(...lines) } };
+            const cluster = { controllers: ["node_1"], connection };
+            const { id, outs } = await created(controller, { host: "node_2", connection, cluster, owner: "o/p/s/c2" });
+            assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
+            assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
+            assert.equal((await controller.read(id, outs)).props?.["status"], "ready");
+            await controller.delete(id, outs);
+            assert.deepEqual(sim.memberNames(), ["c1"]);
+            sim.assertInvariants();
+        } finally {
+            closeAll();
+            newRun();
+            config.remove();
+            await sim.close();
+        }
+    });
+});

@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+const RELAY = `const socket = require("node:net").connect(Number(process.argv[3]), process.argv[2]);
+require("node:fs").writeFileSync(__filename + ".pid", String(process.pid));
+process.stdin.pipe(socket).pipe(process.stdout);
+// Like some real proxies, it does not exit at the end of its input.
+setTimeout(() => process.exit(), 120000);`;
+
+/** An OpenSSH client configuration in a temporary directory. It uses no key, agent or known_hosts file of this machine. */
+export class TestSshConfig {
+    private readonly directory = mkdtempSync(join(tmpdir(), "mke-ssh-config-"));
+    /** A ProxyCommand that takes a host and a port. */
+    readonly relay = `${process.execPath} ${this.file("relay.cjs", RELAY)}`;
+
+    path(name: string): string {
+        return join(this.directory, name);
+    }
+
+    /** Writes a file and returns its path. */
+    file(name: string, content: string): string {
+        writeFileSync(this.path(name), content, { mode: 0o600 });
+        return this.path(name);
+    }
+
+    /** Writes the configuration and returns its path. Its defaults are the files "key" and "known hosts". */
+    write(...lines: readonly string[]): string {
+        const defaults = [
+            "Host *",
+            "HostName 127.0.0.1",
+            `IdentityFile ${this.path("key")}`,
+            "IdentityAgent none",
+            `UserKnownHostsFile "${this.path("known hosts")}"`,
+            "GlobalKnownHostsFile /dev/null",
+            "UpdateHostKeys no",
+        ];
+        return this.file("config", [...lines, ...defaults, ""].join("\n"));
+    }
+
+    remove(): void {
+        rmSync(this.directory, { recursive: true, force: true });
+    }
+}
