@@ -6,80 +6,67 @@ import type { Bare } from "./bare";
 import type { Cost } from "./cost";
 import { Other } from "./process";
 import type { Made, Provider } from "./provider";
-import type { Figure } from "./table";
+import { type Comparison, type Figure, ratio } from "./table";
 import type { Cluster, ClusterSize, Worker, World } from "./world";
 
-/** Rounds of which the best counts, on either side: whatever else this machine does only adds to them, most of all to short ones. */
-const ROUNDS = 4;
-const WORKERS_READ = 1000;
-
-const READ_GOAL = 1.5;
-const COMMANDS_GOAL = 10;
-/** MiB, and milliseconds. */
-const MEMORY_GOAL = 300;
-const BLOCKED_GOAL = 50;
-/** Milliseconds of CPU for a node. */
-const ADOPT_GOAL = 30;
+/** Multiples of what bare ssh2 needs to probe the same hosts. */
+const GOALS = { refresh: 1.3, memory: 3, blocked: 3, adoptionCpu: 10 };
+/** Request counts, at any cluster size. */
+const MAX_COMMANDS = 10;
+const MAX_LISTINGS = 2;
 
 interface Processes {
     readonly cluster: Cluster;
     readonly world: Other<World>;
     readonly provider: Other<Provider>;
+    readonly bare: Other<Bare>;
 }
 
-/** We read the workers of a cluster, and bare ssh2 asks them the same, in turns. */
-export function readNodes(size: ClusterSize): Promise<Figure[]> {
-    return withCluster(size, async ({ cluster, world, provider }) => {
+/** The provider and bare ssh2 take turns. The best round of each counts, because other load only adds time. */
+export function readNodes(size: ClusterSize, rounds: number): Promise<Figure[]> {
+    return withCluster(size, async ({ cluster, world, provider, bare }) => {
         await world.ask("mark", cluster.workers);
         const nodes = cluster.workers.map((worker) => stateOf(cluster, worker));
-        const bare = new Other<Bare>("bare.js");
-        const [references, reads, commands]: [Cost[], Cost[], number[]] = [[], [], []];
-        for (let round = 0; round < Math.max(ROUNDS, WORKERS_READ / size.workers); round += 1) {
+        const [references, reads, commands, listings]: [Cost[], Cost[], number[], number[]] = [[], [], [], []];
+        for (let round = 0; round < rounds; round += 1) {
             references.push(await bare.ask("read", cluster.workers));
             reads.push(await provider.ask("read", nodes));
             commands.push(await world.ask("commands"));
+            listings.push(await world.ask("nodeListings"));
             await provider.ask("disconnect");
         }
-        bare.end();
-        const [reference, own] = [least(references, "seconds"), least(reads, "seconds")];
-        // Pulumi starts a process for each of its commands, which reads a node once.
-        const memory = reads[0]?.memory ?? 0;
-        const blocked = least(reads, "blocked");
-        const what = `read ${size.workers} workers`;
+        const what = `refresh ${size.workers} workers`;
+        const time = ratio(what, { ...best(reads, references, "seconds"), unit: "s", goal: GOALS.refresh });
         return [
             {
-                what,
-                measured: `${own.toFixed(2)} s = ${(own / reference).toFixed(2)}×, ${perNode(reads, size)}`,
-                reference: `bare ssh2: ${reference.toFixed(2)} s, ${perNode(references, size)}`,
-                goal: `≤ ${READ_GOAL}×`,
-                met: own <= READ_GOAL * reference,
+                ...time,
+                measured: `${time.measured}, ${perNode(reads, size)}`,
+                reference: `${time.reference}, ${perNode(references, size)}`,
             },
-            atMost(`${what}: commands on the controllers`, Math.max(...commands), COMMANDS_GOAL, ""),
-            atMost(`${what}: memory of the process`, memory, MEMORY_GOAL, " MiB"),
-            atMost(`${what}: event loop blocked`, blocked, BLOCKED_GOAL, " ms"),
+            atMost(`${what}: commands on the controllers`, Math.max(...commands), MAX_COMMANDS),
+            atMost(`${what}: Node listings`, Math.max(...listings), MAX_LISTINGS),
+            ratio(`${what}: peak memory`, { ...best(reads, references, "memory"), unit: "MiB", goal: GOALS.memory }),
+            blocked(what, reads, references),
         ];
     });
 }
 
-/** The first `pulumi up` with workers that are there already. */
+/** The first `pulumi up` with existing workers. */
 export function adoptNodes(size: ClusterSize): Promise<Figure[]> {
-    return withCluster(size, async ({ cluster, provider }) => {
+    return withCluster(size, async ({ cluster, provider, bare }) => {
         const wanted = cluster.workers.map((worker) => ({
             kind: "worker" as const,
             program: programOf(cluster, worker),
         }));
-        // With the first one the process loads what it needs, once.
-        const { cost: first } = await provider.ask("create", wanted.slice(0, 1));
+        // The first node loads the modules and is not counted.
+        await provider.ask("create", wanted.slice(0, 1));
+        await bare.ask("read", cluster.workers.slice(0, 1));
         const { cost } = await provider.ask("create", wanted.slice(1));
-        const cpu = (cost.cpuSeconds * 1000) / (size.workers - 1);
+        const reference = await bare.ask("read", cluster.workers.slice(1));
         const what = `adopt ${size.workers} workers`;
         return [
-            {
-                ...atMost(what, cpu, ADOPT_GOAL, " ms CPU a node"),
-                measured: `${cost.seconds.toFixed(1)} s, ${cpu.toFixed(1)} ms CPU a node`,
-                reference: `the first one: ${(first.cpuSeconds * 1000).toFixed(0)} ms CPU, ${first.blocked.toFixed(0)} ms blocked`,
-            },
-            atMost(`${what}: event loop blocked`, cost.blocked, BLOCKED_GOAL, " ms"),
+            ratio(what, { ...best([cost], [reference], "cpuSeconds"), unit: "s CPU", goal: GOALS.adoptionCpu }),
+            blocked(what, [cost], [reference]),
         ];
     });
 }
@@ -88,9 +75,11 @@ export function adoptNodes(size: ClusterSize): Promise<Figure[]> {
 async function withCluster<T>(size: ClusterSize, action: (processes: Processes) => Promise<T>): Promise<T> {
     const world = new Other<World>("world.js");
     const provider = new Other<Provider>("provider.js");
+    const bare = new Other<Bare>("bare.js");
     try {
-        return await action({ cluster: await world.ask("start", size), world, provider });
+        return await action({ cluster: await world.ask("start", size), world, provider, bare });
     } finally {
+        bare.end();
         provider.end();
         world.end();
     }
@@ -112,15 +101,17 @@ function least(costs: readonly Cost[], what: keyof Cost): number {
 }
 
 function perNode(costs: readonly Cost[], { workers }: ClusterSize): string {
-    return `${((least(costs, "cpuSeconds") * 1000) / workers).toFixed(1)} ms CPU a node`;
+    return `${((least(costs, "cpuSeconds") * 1000) / workers).toFixed(1)} ms CPU per node`;
 }
 
-function atMost(what: string, measured: number, goal: number, unit: string): Figure {
-    return {
-        what,
-        measured: `${measured.toFixed(0)}${unit}`,
-        reference: "",
-        goal: `≤ ${goal}${unit}`,
-        met: measured <= goal,
-    };
+function best(own: readonly Cost[], bare: readonly Cost[], what: keyof Cost): Omit<Comparison, "unit" | "goal"> {
+    return { own: least(own, what), baseline: least(bare, what), baselineName: "bare ssh2" };
+}
+
+function blocked(what: string, own: readonly Cost[], bare: readonly Cost[]): Figure {
+    return ratio(`${what}: event loop blocked`, { ...best(own, bare, "blocked"), unit: "ms", goal: GOALS.blocked });
+}
+
+function atMost(what: string, count: number, goal: number): Figure {
+    return { what, measured: String(count), reference: "", goal: `≤ ${goal}`, met: count <= goal };
 }

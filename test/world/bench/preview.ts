@@ -6,16 +6,17 @@ import { checked, PROGRAM, stored } from "../support/node-bags";
 import { newSshKey } from "../support/ssh-key";
 import { Other } from "./process";
 import type { Loading } from "./loading";
-import type { Figure } from "./table";
+import { type Figure, ratio } from "./table";
 
 const WARM_UP = 50;
 const ROUNDS = 500;
 const HELPERS = 20;
-/** Milliseconds for one call. */
-const CALL_GOAL = 1;
-/** Processes that are started, of which the fastest counts; and milliseconds. */
+/** Multiple of a JSON round trip of the same inputs. */
+const CALL_GOAL = 5;
+/** Processes that are started, of which the fastest counts. */
 const STARTS = 5;
-const START_GOAL = 150;
+/** Fraction of the time that Pulumi's SDK takes to load. */
+const START_GOAL = 0.2;
 
 /** `check` and `diff`, each with the inputs that take it longest. */
 export function callsOfPreview(): Figure[] {
@@ -30,9 +31,14 @@ export function callsOfPreview(): Figure[] {
         "`diff`, everything changed": () => diff(state, checked(), silentLog),
     };
     return Object.entries(cases).map(([what, action]) => {
-        const milliseconds = cost(action);
-        const measured = `${milliseconds.toFixed(2)} ms`;
-        return { what, measured, reference: "", goal: `< ${CALL_GOAL} ms`, met: milliseconds < CALL_GOAL };
+        const baseline = cost(() => JSON.parse(JSON.stringify(inputs)));
+        return ratio(what, {
+            own: cost(action),
+            baseline,
+            baselineName: "JSON round trip",
+            unit: "ms CPU",
+            goal: CALL_GOAL,
+        });
     });
 }
 
@@ -45,13 +51,13 @@ export async function startOfPreview(): Promise<Figure> {
         process.end();
     }
     const [sdk, own] = [Math.min(...starts.map((one) => one.sdk)), Math.min(...starts.map((one) => one.own))];
-    return {
-        what: "ready for a preview, after the SDK",
-        measured: `${own.toFixed(0)} ms`,
-        reference: `SDK alone: ${sdk.toFixed(0)} ms`,
-        goal: `≤ ${START_GOAL} ms`,
-        met: own <= START_GOAL,
-    };
+    return ratio("loading for a preview", {
+        own,
+        baseline: sdk,
+        baselineName: "loading the SDK",
+        unit: "ms",
+        goal: START_GOAL,
+    });
 }
 
 /** A program with everything there is, and a login of its own for each of many controllers. */

@@ -2,6 +2,7 @@
 import { SDK_SECONDS } from "./sdk";
 import * as kinds from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
+import { forgetViews } from "../../../provider/cluster/shared-view";
 import type { Bag } from "../../../provider/model/bag";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Cost, costOf, inParallel } from "./cost";
@@ -49,8 +50,11 @@ const provider = {
 
     sdkSeconds: () => SDK_SECONDS,
 
-    /** The next operation finds no connection of this one. */
-    disconnect: closeAll,
+    /** The next operation finds no connection and no cluster snapshot of this one. */
+    disconnect(): void {
+        closeAll();
+        forgetViews();
+    },
 };
 
 serve(provider);

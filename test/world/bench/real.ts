@@ -19,7 +19,7 @@ import {
 } from "../lab/machines";
 import { Other } from "./process";
 import type { Made, Provider, Wanted } from "./provider";
-import type { Figure } from "./table";
+import { type Figure, ratio } from "./table";
 
 const run = promisify(execFile);
 
@@ -34,8 +34,8 @@ const WARM_GOAL = 4;
 const NEW_GOAL = 2;
 /** Of what k0s itself and copying it take. */
 const JOIN_GOAL = 1.15;
-/** Seconds, on hosts without pods to drain. */
-const LEAVE_GOAL = 10;
+/** Fraction of the same manual join, on hosts without pods to drain. */
+const LEAVE_GOAL = 0.5;
 const ROUNDS = 8;
 
 /** Three controllers and a worker on machines of test/world/lab. `k0s`, `k0sctl`: paths of the programs. */
@@ -58,22 +58,11 @@ export async function realHosts(k0s: string, k0sctl: string | undefined): Promis
         const reading = await readAll(provider, nodes, k0sctl, privateKey);
         const { seconds: leaving } = await provider.ask("remove", third.made);
         provider.end();
+        const manual = { baseline: byHand, baselineName: "copying k0s and joining manually", unit: "s" };
         return [
             ...reading,
-            {
-                what: "a controller joins (real)",
-                measured: `${third.seconds.toFixed(1)} s = ${(third.seconds / byHand).toFixed(2)}×`,
-                reference: `copying k0s and joining by hand: ${byHand.toFixed(1)} s`,
-                goal: `≤ ${JOIN_GOAL}×`,
-                met: third.seconds <= JOIN_GOAL * byHand,
-            },
-            {
-                what: "a controller leaves (real)",
-                measured: `${leaving.toFixed(1)} s`,
-                reference: "",
-                goal: `≤ ${LEAVE_GOAL} s`,
-                met: leaving <= LEAVE_GOAL,
-            },
+            ratio("a controller joins (real)", { ...manual, own: third.seconds, goal: JOIN_GOAL }),
+            ratio("a controller leaves (real)", { ...manual, own: leaving, goal: LEAVE_GOAL }),
         ];
     } finally {
         await destroyLab();
@@ -133,7 +122,7 @@ async function readAll(
         measured: `${seconds.toFixed(2)} s${reference === undefined ? "" : ` = ${(reference / seconds).toFixed(1)}× faster`}`,
         reference:
             reference === undefined ? "K0SCTL_BINARY is not set" : `k0sctl apply --dry-run: ${reference.toFixed(2)} s`,
-        goal: `≥ ${goal}× faster`,
+        goal: reference === undefined ? "not checked" : `≥ ${goal}× faster`,
         met: reference === undefined || reference / seconds >= goal,
     });
     return [

@@ -1,34 +1,81 @@
 /**
- * `npm run bench [-- --hosts N] [--report]`: what the provider costs, beside what it is held against. Fails where a goal is missed;
- * `--hosts`: no cluster has more workers; `--report`: no figure is a failure.
+ * `npm run bench [-- PART... --workers 300,1000 --rounds N --hosts N --report]`: compares the provider with baselines measured in
+ * the same run, and fails if a goal is missed. docs/performance.md describes the parts and options.
  */
 import { parseArgs } from "node:util";
+import { messageOf } from "../../../provider/basics/errors";
 import { copyProgram } from "./copying";
 import { adoptNodes, readNodes } from "./nodes";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
 import { type Figure, tableOf } from "./table";
+import type { ClusterSize } from "./world";
 
-const READ = [100, 300, 1000];
-const ADOPTED = 300;
 const CONTROLLERS = 3;
 
+interface Options {
+    readonly workers: readonly number[] | undefined;
+    readonly maxWorkers: number;
+    readonly rounds: number;
+}
+
+const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
+    preview: async () => [...callsOfPreview(), await startOfPreview()],
+    refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
+    adopt: (options) => atEachSize(options, [300], adoptNodes),
+    copy: copyProgram,
+    real: async () => {
+        const { K0S_BINARY, K0SCTL_BINARY } = process.env;
+        if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
+        console.log("real hosts are not measured: K0S_BINARY is not set");
+        return [];
+    },
+};
+
+async function atEachSize(
+    options: Options,
+    defaults: readonly number[],
+    measure: (size: ClusterSize) => Promise<Figure[]>,
+): Promise<Figure[]> {
+    const sizes = new Set((options.workers ?? defaults).map((workers) => Math.min(workers, options.maxWorkers)));
+    const figures: Figure[] = [];
+    for (const workers of sizes) figures.push(...(await measure({ controllers: CONTROLLERS, workers })));
+    return figures;
+}
+
+function count(option: string, text: string, min: number): number {
+    if (/^\d+$/.test(text) && Number(text) >= min) return Number(text);
+    throw new Error(`--${option} must be an integer of at least ${min}, got "${text}"`);
+}
+
 async function main(): Promise<void> {
-    const { values } = parseArgs({
-        options: { hosts: { type: "string" }, report: { type: "boolean", default: false } },
+    const { values, positionals } = parseArgs({
+        allowPositionals: true,
+        options: {
+            workers: { type: "string" },
+            hosts: { type: "string" },
+            rounds: { type: "string", default: "4" },
+            report: { type: "boolean", default: false },
+        },
     });
-    const most = Number(values.hosts ?? Math.max(...READ));
-    if (!Number.isInteger(most) || most < 1) throw new Error("--hosts wants a number");
-    const sizes = [...new Set(READ.map((workers) => Math.min(workers, most)))];
-    const figures: Figure[] = [...callsOfPreview(), await startOfPreview()];
-    for (const workers of sizes) figures.push(...(await readNodes({ controllers: CONTROLLERS, workers })));
-    figures.push(...(await adoptNodes({ controllers: CONTROLLERS, workers: Math.min(ADOPTED, most) })));
-    figures.push(...(await copyProgram()));
-    const { K0S_BINARY, K0SCTL_BINARY } = process.env;
-    if (K0S_BINARY === undefined) console.log("real hosts are not measured: K0S_BINARY does not name a k0s program");
-    else figures.push(...(await realHosts(K0S_BINARY, K0SCTL_BINARY)));
+    const names = Object.keys(PARTS);
+    const unknown = positionals.find((name) => !names.includes(name));
+    if (unknown !== undefined) throw new Error(`unknown part "${unknown}"; choose from ${names.join(", ")}`);
+    const options: Options = {
+        workers: values.workers?.split(",").map((text) => count("workers", text, 2)),
+        maxWorkers: values.hosts === undefined ? Infinity : count("hosts", values.hosts, 2),
+        rounds: count("rounds", values.rounds, 1),
+    };
+    const figures: Figure[] = [];
+    for (const [name, measure] of Object.entries(PARTS)) {
+        if (positionals.length === 0 || positionals.includes(name)) figures.push(...(await measure(options)));
+    }
+    if (figures.length === 0) throw new Error("nothing was measured");
     console.log(tableOf(figures));
     if (!values.report && figures.some(({ met }) => !met)) process.exitCode = 1;
 }
 
-void main();
+main().catch((error: unknown) => {
+    console.error(messageOf(error));
+    process.exit(2);
+});

@@ -8,7 +8,28 @@ export interface Figure {
     readonly met: boolean;
 }
 
-const HEAD = { what: "Figure", measured: "Measured", reference: "Reference", goal: "Goal", verdict: "" };
+export interface Comparison {
+    readonly own: number;
+    readonly baseline: number;
+    readonly baselineName: string;
+    readonly unit: string;
+    /** The highest acceptable ratio of `own` to `baseline`. */
+    readonly goal: number;
+}
+
+/** Compares a cost with a baseline from the same run, so that the goal does not depend on the machine. */
+export function ratio(what: string, { own, baseline, baselineName, unit, goal }: Comparison): Figure {
+    const amount = (value: number): string => `${Number(value.toPrecision(3))} ${unit}`;
+    return {
+        what,
+        measured: `${amount(own)} = ${(own / baseline).toFixed(2)}×`,
+        reference: `${baselineName}: ${amount(baseline)}`,
+        goal: `≤ ${goal}×`,
+        met: own <= goal * baseline,
+    };
+}
+
+const HEAD = { what: "Figure", measured: "Measured", reference: "Baseline", goal: "Goal", verdict: "" };
 
 /** In Markdown, as docs/performance.md has it. */
 export function tableOf(figures: readonly Figure[]): string {
