@@ -4,6 +4,7 @@ import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../../provider/decide/hos
 import type { HostMarker } from "../../../provider/model/host";
 import type { FoundOutputs } from "../../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../sim";
+import { takeNodeListings } from "../sim/servers/api-objects";
 import { serve } from "./process";
 
 export interface ClusterSize {
@@ -62,6 +63,8 @@ const world = {
             });
         }
     },
+
+    nodeListings: (): number => takeNodeListings(sim.cluster),
 
     /** How many commands the controllers have been given since this was asked last. */
     commands(): number {

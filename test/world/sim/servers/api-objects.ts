@@ -47,6 +47,7 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
     const left = leftOf.get(cluster) ?? new Map<string, Leftover>();
     leftOf.set(cluster, left);
     const token = query.get("continue");
+    if (token === null && resource.plural === "nodes") nodeListings.set(cluster, (nodeListings.get(cluster) ?? 0) + 1);
     const found = token === null ? listed(cluster, { resource, namespace }, query) : left.get(token);
     if (found === undefined) {
         const message = "The provided continue parameter is too old to display a consistent list result.";
@@ -61,6 +62,15 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
     }
     const kind = { apiVersion: apiVersionOf(resource), kind: `${resource.kind}List` };
     return { status: 200, content: { ...kind, metadata, items: items.slice(0, limit) } };
+}
+
+const nodeListings = new WeakMap<SimCluster, number>();
+
+/** How often clients have listed the Nodes since the previous call. All pages of a list count as one. */
+export function takeNodeListings(cluster: SimCluster): number {
+    const count = nodeListings.get(cluster) ?? 0;
+    nodeListings.delete(cluster);
+    return count;
 }
 
 function listed(
