@@ -35,7 +35,7 @@ describe("the SSH key that a host showed first", function () {
         const start = sim.events.length;
         await assert.rejects(world.update("w1", id, drifted, short), (error: Error) => {
             assert.ok(error instanceof RefusedError);
-            assert.match(error.message, /it was .*SHA256:\S+ before, the host shows ssh-\S+ SHA256:/);
+            assert.match(error.message, /the pinned key is .*SHA256:\S+, the host presented ssh-\S+ SHA256:/);
             assert.match(error.message, /set `connection\.hostKey` of this resource to that key/);
             return true;
         });

@@ -127,7 +127,7 @@ describe("a node that lives and cannot be asked", function () {
                 assert.ok(error instanceof RefusedError);
                 assert.equal(error.topic, "living-node");
                 assert.match(error.message, /different SSH host key than expected, and the node is alive/);
-                assert.match(error.message, /hostKey is .*SHA256:.*, the host shows .*SHA256:/);
+                assert.match(error.message, /hostKey is .*SHA256:.*, the host presented .*SHA256:/);
                 return true;
             });
             const kinds = sim.events.slice(start).map(({ kind }) => kind);

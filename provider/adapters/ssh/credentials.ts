@@ -57,7 +57,7 @@ export function credentialsFor(
             stage: "connecting",
             host,
             what: [
-                "no way to log in: connection has neither privateKey nor password, and no SSH agent was found",
+                "no SSH credentials: connection has no privateKey or password, and no SSH agent was found",
                 ...skipped,
             ].join("; "),
             advice: `Set connection.privateKey, connection.password or connection.agentSocketPath, or SSH_AUTH_SOCK or ${KEY_VARIABLE} in the environment.`,
@@ -123,6 +123,6 @@ function requireKey(
         stage: `reading ${name}`,
         host,
         what: `the key ${read.unusable}`,
-        advice: `It must be the text of a private key (OpenSSH or PEM); for an encrypted one set ${phrase}.`,
+        advice: `Provide the contents of a private key (OpenSSH or PEM). If the key is encrypted, set ${phrase}.`,
     });
 }

@@ -222,15 +222,15 @@ function wrongHostKey(
     expected: ExpectedHostKey | undefined,
     presented: readonly Buffer[],
 ): HostKeyError | OtherMachineError {
-    const shown = presented.map((key) => `${typeOf(key)} ${fingerprintOf(key)}`).join(", ") || "none of that type";
+    const shown = presented.map((key) => `${typeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
     if (bound?.address !== undefined) return movedAway(host, bound, shown);
     const wanted = [expected?.type, expected?.fingerprint].filter((part) => part !== undefined).join(" ");
-    const was = bound === undefined ? `hostKey is ${wanted}` : `it was ${wanted} before`;
+    const was = bound === undefined ? `hostKey is ${wanted}` : `the pinned key is ${wanted}`;
     return new HostKeyError({
         stage: "connecting",
         host,
-        what: `the host key is not the expected one: ${was}, the host shows ${shown}`,
-        advice: "If the machine has a new key, set hostKey to it. Otherwise somebody may be in between: do not go on.",
+        what: `host key mismatch: ${was}, the host presented ${shown}`,
+        advice: "If the machine has a new key, set hostKey to that key. Otherwise, stop: this may be a man-in-the-middle attack.",
     });
 }
 

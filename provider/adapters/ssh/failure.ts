@@ -9,7 +9,7 @@ import type { Route } from "./route";
 /** OpenSSH hangs up before everything was tried (`MaxAuthTries`, 6). */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
 
-const ROTATED = `Where the key in state is an old one, run \`pulumi up\` first, or give the new one in ${KEY_VARIABLE}.`;
+const ROTATED = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
 
 /** OpenSSH, since 9.8 in the first words. */
 const TURNED_AWAY = /^(Not allowed at this time|Exceeded MaxStartups)/;
@@ -46,11 +46,11 @@ export class Failure {
         if (missing !== undefined) return this.nothingInCommon(missing, cause);
         const known: Readonly<Record<string, string>> = {
             ECONNREFUSED: `connection refused on port ${this.login.port}`,
-            ENOTFOUND: "the name is not known",
-            EAI_AGAIN: "the name cannot be resolved now",
+            ENOTFOUND: "host name not found",
+            EAI_AGAIN: "temporary failure in name resolution",
             EHOSTUNREACH: "no route to the host",
             ENETUNREACH: "no route to the network",
-            ETIMEDOUT: `no answer on port ${this.login.port}`,
+            ETIMEDOUT: `no response on port ${this.login.port}`,
         };
         const what = known[cause.code ?? ""];
         if (what !== undefined) return this.for(what, { cause });
@@ -63,29 +63,29 @@ export class Failure {
         const { port } = this.login;
         const words = firstLine(this.said).trimEnd().slice(0, WORDS_SHOWN);
         if (words === "" || SPEAKS_SSH.test(this.said)) {
-            return this.for("the connection was closed while it was being set up", { cause });
+            return this.for("the connection was closed during the SSH handshake", { cause });
         }
         if (TURNED_AWAY.test(words)) {
-            return this.for(`its sshd takes no connection from here now: "${words}"`, {
+            return this.for(`sshd is temporarily rejecting connections: "${words}"`, {
                 cause,
                 advice:
-                    "sshd turns an address away for a while after failed logins (PerSourcePenalties), and everybody while too many " +
-                    "log in at once (MaxStartups). Run again in a minute, or wait longer for it with `connection.dialErrorLimit`.",
+                    "sshd blocks an address after failed logins (PerSourcePenalties) and drops connections when too many clients " +
+                    "log in at once (MaxStartups). Retry in a minute, or raise `connection.dialErrorLimit`.",
             });
         }
-        return this.for(`what answers on port ${port} is no SSH server: "${words}"`, {
+        return this.for(`the service on port ${port} is not an SSH server: "${words}"`, {
             cause,
-            advice: "Check `connection.port`, and where `host` and `connection.proxy` lead.",
+            advice: "Check `host`, `connection.port` and `connection.proxy`.",
         });
     }
 
     /** The attempt had this many seconds. */
     late(seconds: number): ConnectionError {
-        if (!SPEAKS_SSH.test(this.said)) return this.for(`no answer on port ${this.login.port} within ${seconds} s`);
-        return this.for(`the login did not come to its end within ${seconds} s`, {
+        if (!SPEAKS_SSH.test(this.said)) return this.for(`no response on port ${this.login.port} within ${seconds} s`);
+        return this.for(`the SSH login did not complete within ${seconds} s`, {
             advice:
-                "sshd answers, and then waits for something, often a name server (UseDNS) or a directory of users. " +
-                "Give it more time with `connection.perDialTimeout`.",
+                "sshd responded but then stalled, which is often caused by DNS (UseDNS) or a user directory such as LDAP. " +
+                "Raise `connection.perDialTimeout`.",
         });
     }
 
@@ -103,10 +103,11 @@ export class Failure {
     private notLetIn(cause: Error): ConnectionError {
         const { ways, skipped } = this.credentials;
         const { open } = this.questions;
-        const asked = open === undefined ? "" : `; it also asks "${open}", which has no answer here`;
-        const agent = ways.includes(AGENT) ? " Certificates and FIDO keys of an agent cannot be used." : "";
-        return this.for(`the host does not let ${this.login.user} in (tried: ${ways.join(", ")})${asked}`, {
-            advice: `Check connection.user and the credentials; is the public key in the user's authorized_keys?${agent} ${ROTATED}`,
+        const asked =
+            open === undefined ? "" : `; the server also prompted "${open}", which cannot be answered automatically`;
+        const agent = ways.includes(AGENT) ? " Certificates and FIDO keys in an agent are not supported." : "";
+        return this.for(`authentication failed for user ${this.login.user} (tried: ${ways.join(", ")})${asked}`, {
+            advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED}`,
             output: skipped.length === 0 ? undefined : skipped.join("\n"),
             retryable: false,
             cause,
@@ -116,7 +117,7 @@ export class Failure {
     /** It will be the same the next time. */
     private nothingInCommon({ what, setting }: { what: string; setting: string }, cause: Error): ConnectionError {
         return this.for(what, {
-            advice: `Allow one of those supported here with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` shows what it has).`,
+            advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             retryable: false,
             cause,
         });
@@ -125,8 +126,9 @@ export class Failure {
 
 /** An error of a connection, in words. One of ours is that of the bastion's connection, which this one went through. */
 export function whyBroken(error: Error & { level?: string }): string {
-    if (error instanceof MkeError) return `its bastion ${error.details.host} is lost: ${error.details.what}`;
-    return error.level === "client-timeout" ? "the host has stopped answering" : error.message;
+    if (error instanceof MkeError)
+        return `lost the connection to bastion host ${error.details.host}: ${error.details.what}`;
+    return error.level === "client-timeout" ? "the host stopped responding" : error.message;
 }
 
 /** What ended the attempts. */
@@ -138,9 +140,9 @@ export interface Limit {
 
 /** What to do about a host that does not answer by SSH. */
 export function noWayAdvice({ port, input }: Limit): string {
-    const longer = input === undefined ? "" : ` A machine that needs longer to boot: raise \`${input}\`.`;
+    const longer = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
     return (
-        `Is the host up, is sshd running, and does nothing between here and there block port ${port}? ` +
+        `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +
         `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${longer}`
     );
 }

@@ -66,7 +66,7 @@ export function parseHostKey(text: string, host: string): ExpectedHostKey {
         throw new InputError({
             stage: "reading hostKey",
             host,
-            what: "it is neither a public key (ssh-ed25519 AAAA…) nor a fingerprint (SHA256:…)",
+            what: "the value is neither a public key (ssh-ed25519 AAAA…) nor a fingerprint (SHA256:…)",
             advice: "`ssh-keyscan <host>` prints a host's keys, `ssh-keyscan <host> | ssh-keygen -lf -` their fingerprints.",
         });
     }

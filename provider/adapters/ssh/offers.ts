@@ -19,7 +19,7 @@ export class Offers {
         if (kind === undefined) return undefined;
         const [host, ours] = ["remote", "local"].map((side) => algorithms(this.lists.get(`${side} ${kind.offer}`)));
         return {
-            what: `no matching ${kind.name}: the host offers ${host}; supported here are ${ours}`,
+            what: `no matching ${kind.name}: the host offers ${host}; pulumi-mke supports ${ours}`,
             setting: kind.setting,
         };
     }

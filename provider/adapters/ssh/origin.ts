@@ -27,11 +27,11 @@ export function movedAway(host: string, { address, hostKey }: Origin, shown: str
         stage: "connecting",
         host,
         what:
-            `another machine answers${address === host ? "" : ` at ${address}`}: when this operation began, the host key was ` +
+            `a different machine responded${address === host ? "" : ` at ${address}`}: when this operation began, the host key was ` +
             `${hostKey.type} ${hostKey.fingerprint}, and now it is ${shown}`,
         advice:
-            "Nothing was done on it. The address leads elsewhere than when the operation began, or the machine was given another " +
-            "host key meanwhile. Find out who answers there, then run again: everything is looked at afresh.",
+            "Nothing was changed on that machine. During the operation, the address was reassigned or the machine got a new " +
+            "host key. Check which machine has the address, then run the command again.",
         topic: "other-machine",
     });
 }

@@ -87,7 +87,7 @@ function openBySsh2(text: string, passphrase: string | undefined): ReadKey {
     }
     const parsed = parse(text, passphrase);
     if (typeof parsed !== "string") return { key: parsed };
-    if (putty !== undefined) return { unusable: `is a PuTTY key of a kind that is not supported; ${CONVERT}` };
+    if (putty !== undefined) return { unusable: `is a PuTTY key of an unsupported type; ${CONVERT}` };
     // A damaged key has anything in the place of a name.
     const what = /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/.exec(
         parsed,
@@ -129,6 +129,6 @@ function parse(text: string, passphrase: string | undefined): ParsedKey | string
 
 function damaged(passphrase: string | undefined): string {
     return passphrase === undefined
-        ? "cannot be read: it is damaged, or not complete"
-        : "cannot be read: its passphrase is another one, or it is damaged";
+        ? "cannot be read: it is damaged or incomplete"
+        : "cannot be read: the passphrase is wrong or the key is damaged";
 }

@@ -63,7 +63,9 @@ export class SshSession {
     /** Starts a command. The channel closes, and `onAbort` is called, when the deadline passes or the connection breaks. */
     async exec(line: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
         for (;;) {
-            const leave = await this.commands.enter(deadline, () => this.timedOut("other commands were still running"));
+            const leave = await this.commands.enter(deadline, () =>
+                this.timedOut("timed out waiting for a free SSH session", deadline),
+            );
             try {
                 return await this.openChannel(
                     deadline,
@@ -104,7 +106,7 @@ export class SshSession {
 
     /** Ends the connection; what is still running on it is aborted. */
     close(): void {
-        this.lose("the connection was closed on our side");
+        this.lose("the connection was closed by pulumi-mke");
         this.client.end();
         this.client.destroy();
     }
@@ -130,7 +132,7 @@ export class SshSession {
             });
         });
         try {
-            return await before(deadline, opening, () => this.timedOut("no channel was opened"));
+            return await before(deadline, opening, () => this.timedOut("timed out opening an SSH channel", deadline));
         } catch (error) {
             abandoned = true;
             throw error;
@@ -153,7 +155,7 @@ export class SshSession {
             onAbort(error);
         };
         const timer = setTimeout(() => {
-            abort(this.timedOut("the command did not end in time"));
+            abort(this.timedOut("the command timed out", deadline));
             this.stop(channel);
         }, timerLength(deadline));
         this.abortOnLoss.add(abort);
@@ -224,7 +226,7 @@ export class SshSession {
     }
 
     private lostBy(what: string): ConnectionError {
-        return new ConnectionError({ stage: "talking over SSH", host: this.host, what });
+        return new ConnectionError({ stage: "using the SSH connection", host: this.host, what });
     }
 
     private enter(): void {
@@ -237,26 +239,27 @@ export class SshSession {
         if (this.open === 0) this.events.onIdle();
     }
 
-    private timedOut(what: string): TimeoutError {
-        return new TimeoutError({ stage: "talking over SSH", host: this.host, what });
+    private timedOut(reason: string, { input }: Deadline): TimeoutError {
+        const what = input === undefined ? reason : `${reason} (${input})`;
+        return new TimeoutError({ stage: "using the SSH connection", host: this.host, what });
     }
 
     private describe(error: unknown): MkeError {
         if (error instanceof MkeError) return error;
         return new ConnectionError({
-            stage: "talking over SSH",
+            stage: "using the SSH connection",
             host: this.host,
-            what: `the server opened no channel: ${messageOf(error)}`,
+            what: `cannot open an SSH channel: ${messageOf(error)}`,
             cause: error,
         });
     }
 
     private noSession(cause: unknown): ConnectionError {
         return new ConnectionError({
-            stage: "talking over SSH",
+            stage: "using the SSH connection",
             host: this.host,
-            what: `the server opens no session, though none of ours is open: ${messageOf(cause)}`,
-            advice: "Set MaxSessions to 1 or more in sshd_config (10 is usual), and allow the user to run commands.",
+            what: `the server refused a session although no other session is open: ${messageOf(cause)}`,
+            advice: "Set MaxSessions to 1 or more in sshd_config (the default is 10), and allow the user to run commands.",
             retryable: false,
             cause,
         });

@@ -155,11 +155,11 @@ export class SharedConnections {
 
     private gaveUp({ input }: Deadline): ConnectionError {
         const port = this.resolvedPort ?? this.way.login.port ?? DEFAULT_LOGIN.port;
-        const why = this.lastFailure === undefined ? "no answer yet" : firstLine(this.lastFailure);
+        const why = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);
         return new ConnectionError({
             stage: "connecting",
             host: this.way.host,
-            what: `no connection to port ${port} in the time allowed${input === undefined ? "" : ` (${input})`}: ${why}`,
+            what: `timed out connecting to port ${port}${input === undefined ? "" : ` (${input})`}: ${why}`,
             advice: noWayAdvice({ port, input }),
         });
     }

@@ -131,7 +131,10 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
             // From now on it also asks for a new password, which is not ours to set.
             execFileSync("chage", ["-d", "0", someone.name]);
             closeAll();
-            await assert.rejects(asked(), /does not let \S+ in .*; it also asks "[^"]+", which has no answer here/);
+            await assert.rejects(
+                asked(),
+                /authentication failed for user \S+ .*; the server also prompted "[^"]+", which cannot be answered automatically/,
+            );
         } finally {
             asking.stop();
         }
@@ -143,7 +146,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         try {
             const login = strict.connection({ user: someone.name });
             assert.equal(await openHost(HOST, { ...login, password: someone.password }).exists("/", soon()), true);
-            await assert.rejects(openHost(HOST, login).exists("/", soon()), /does not let \S+ in/);
+            await assert.rejects(openHost(HOST, login).exists("/", soon()), /authentication failed for user \S+/);
         } finally {
             strict.stop();
         }

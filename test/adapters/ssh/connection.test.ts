@@ -70,7 +70,7 @@ describe("SSH connections to a real sshd", () => {
                 await assert.rejects(fingerprint({ hostKey, dialErrorLimit: -1 }), (error: Error) => {
                     assert.ok(error instanceof HostKeyError);
                     assert.equal(error.retryable, false);
-                    assert.match(error.message, /host key is not the expected one/);
+                    assert.match(error.message, /host key mismatch/);
                     return true;
                 });
             }
@@ -85,7 +85,7 @@ describe("SSH connections to a real sshd", () => {
             const endpoint = pool.endpoint(HOST, sshd.connection(), other.hostKeyFingerprint("ed25519"));
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
                 assert.ok(error instanceof HostKeyError);
-                assert.match(error.message, /it was .*SHA256:\S+ before, the host shows ssh-ed25519 SHA256:/);
+                assert.match(error.message, /the pinned key is .*SHA256:\S+, the host presented ssh-ed25519 SHA256:/);
                 return true;
             });
             endpoint.forgetKey();
@@ -116,7 +116,7 @@ describe("SSH connections to a real sshd", () => {
         const old = newSshKey();
         const agent = await TestAgent.start(newSshKey(), sshd.key());
         try {
-            await assert.rejects(fingerprint({ privateKey: old }), /does not let root in/);
+            await assert.rejects(fingerprint({ privateKey: old }), /authentication failed for user root/);
             for (const environment of [
                 { SSH_AUTH_SOCK: agent.socket },
                 { PULUMI_MKE_PRIVATE_KEY: sshd.key() },
@@ -141,7 +141,7 @@ describe("SSH connections to a real sshd", () => {
             await assert.rejects(refused, (error: Error) => {
                 assert.ok(error instanceof ConnectionError);
                 assert.equal(error.retryable, false);
-                assert.match(error.message, /does not let root in \(tried: private key, SSH agent\)/);
+                assert.match(error.message, /authentication failed for user root \(tried: private key, SSH agent\)/);
                 return true;
             });
         } finally {
@@ -156,7 +156,7 @@ describe("SSH connections to a real sshd", () => {
         await assert.rejects(own.endpoint(HOST, login).hostKeyFingerprint(soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
             assert.equal(error.retryable, false);
-            assert.match(error.message, /does not let no-such-user in \(tried: password/);
+            assert.match(error.message, /authentication failed for user no-such-user \(tried: password/);
             assert.ok(!error.message.includes("secret-word"));
             return true;
         });
@@ -181,7 +181,7 @@ describe("SSH connections to a real sshd", () => {
         silent.on("connection", (socket) => sockets.push(socket));
         await assert.rejects(
             fingerprint({ port, perDialTimeout: 1, dialErrorLimit: 0 }),
-            /no answer on port \d+ within 1 s/,
+            /no response on port \d+ within 1 s/,
         );
         sockets.forEach((socket) => socket.destroy());
         silent.close();
@@ -192,7 +192,7 @@ describe("SSH connections to a real sshd", () => {
         const own = new SshPool();
         const connecting = own.endpoint(HOST, sshd.connection({ port, dialErrorLimit: -1 })).hostKeyFingerprint(soon());
         // The late server has its own authorized keys: being refused by it proves that it was reached.
-        const refused = assert.rejects(connecting, /does not let root in/);
+        const refused = assert.rejects(connecting, /authentication failed for user root/);
         const late = await TestSshd.start({ config: [`Port ${port}`, "ListenAddress 127.0.0.1"] });
         try {
             await refused;
@@ -279,7 +279,7 @@ describe("SSH connections to a real sshd", () => {
                 assert.ok(error instanceof OtherMachineError && !error.retryable);
                 assert.match(
                     error.message,
-                    /another machine answers: when this operation began, the host key was ssh-ed25519/,
+                    /a different machine responded: when this operation began, the host key was ssh-ed25519/,
                 );
                 assert.match(error.message, new RegExp(escaped(sshd.hostKeyFingerprint("ed25519"))));
                 return true;
@@ -376,7 +376,7 @@ describe("SSH connections to a real sshd", () => {
             const refused = pool.endpoint(HOST, none.connection()).exec("true", soon(), () => undefined);
             await assert.rejects(refused, (error: Error) => {
                 assert.ok(error instanceof ConnectionError && !error.retryable);
-                assert.match(error.message, /opens no session, though none of ours is open[^]*MaxSessions/);
+                assert.match(error.message, /refused a session although no other session is open[^]*MaxSessions/);
                 return true;
             });
         } finally {

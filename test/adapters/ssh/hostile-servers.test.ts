@@ -78,8 +78,8 @@ describe("a server that makes it hard", () => {
         const dialled = pool.endpoint(HOST, sshd.connection({ port, dialErrorLimit: 0 })).hostKeyFingerprint(soon());
         assert.equal(
             await failure(dialled),
-            `connecting on ${HOST}: what answers on port ${port} is no SSH server: "HTTP/1.1 400 Bad Request"\n` +
-                "Check `connection.port`, and where `host` and `connection.proxy` lead.",
+            `connecting on ${HOST}: the service on port ${port} is not an SSH server: "HTTP/1.1 400 Bad Request"\n` +
+                "Check `host`, `connection.port` and `connection.proxy`.",
         );
     });
 
@@ -93,7 +93,7 @@ describe("a server that makes it hard", () => {
             perDialTimeout *= 2
         ) {
             said = await failure(pool.endpoint(HOST, { ...login, perDialTimeout }).hostKeyFingerprint(soon()));
-            assert.match(said, /connection\.perDialTimeout|no answer on port/);
+            assert.match(said, /connection\.perDialTimeout|no response on port/);
         }
     });
 
@@ -107,7 +107,7 @@ describe("a server that makes it hard", () => {
             stranger.destroy();
         });
         await pool.endpoint(HOST, full.connection({ dialErrorLimit: -1 })).hostKeyFingerprint(free);
-        assert.match(heard[0] ?? "", /takes no connection from here now: "[^"]+"\n.*MaxStartups/);
+        assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*MaxStartups/);
     });
 
     it("because it vanishes in mid-command, or its answers on the way, is noticed by itself", async () => {
@@ -118,7 +118,7 @@ describe("a server that makes it hard", () => {
             const { broken } = await running(endpoint);
             way.loseAnswers();
             clock.tick(40_000);
-            assert.equal(await failure(broken), `talking over SSH on ${HOST}: the host has stopped answering`);
+            assert.equal(await failure(broken), `using the SSH connection on ${HOST}: the host stopped responding`);
             await works(endpoint);
         } finally {
             clock.uninstall();
@@ -133,7 +133,7 @@ describe("a server that makes it hard", () => {
         way.cut();
         assert.match(
             await failure(broken),
-            /^talking over SSH on 127\.0\.0\.1: its bastion 127\.0\.0\.1 is lost: the connection was closed$/,
+            /^using the SSH connection on 127\.0\.0\.1: lost the connection to bastion host 127\.0\.0\.1: the connection was closed$/,
         );
         await works(endpoint);
     });
@@ -150,7 +150,10 @@ describe("a server that makes it hard", () => {
         const strict = await TestSshd.start({ config, program: NEWEST_SSHD });
         ends.push(() => strict.stop());
         const wrong = strict.connection({ privateKey: sshd.key() });
-        assert.match(await failure(pool.endpoint(HOST, wrong).hostKeyFingerprint(soon())), /does not let root in/);
+        assert.match(
+            await failure(pool.endpoint(HOST, wrong).hostKeyFingerprint(soon())),
+            /authentication failed for user root/,
+        );
         const heard: string[] = [];
         const patient = soon().heardBy((what) => heard.push(what));
         // The server comes to it a moment after the failed login.
@@ -158,7 +161,7 @@ describe("a server that makes it hard", () => {
             pool.closeAll();
             await pool.endpoint(HOST, strict.connection({ dialErrorLimit: -1 })).hostKeyFingerprint(patient);
         }
-        assert.match(heard[0] ?? "", /takes no connection from here now: "[^"]+"\n.*PerSourcePenalties/);
+        assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*PerSourcePenalties/);
     });
 
     it("because it counts connections without a login gets them once, where only its key's fingerprint is given", async () => {
@@ -195,12 +198,12 @@ describe("a server that makes it hard", () => {
         [
             "ones of the years after quantum computers",
             ["KexAlgorithms sntrup761x25519-sha512@openssh.com"],
-            /no matching key exchange: the host offers sntrup761\S+; supported here are curve25519/,
+            /no matching key exchange: the host offers sntrup761\S+; pulumi-mke supports curve25519/,
         ],
         [
             "ones of the last century",
             ["Ciphers aes128-cbc,3des-cbc"],
-            /no matching cipher: the host offers aes128-cbc, 3des-cbc; supported here are aes128-gcm/,
+            /no matching cipher: the host offers aes128-cbc, 3des-cbc; pulumi-mke supports aes128-gcm/,
         ],
     ];
     it("because it knows few algorithms is reached, or told with what both sides have @long", async () => {

@@ -129,7 +129,7 @@ describe("a key that a real sshd knows", () => {
             assert.match(execFileSync("ssh-add", ["-l"], { env, encoding: "utf8" }), /ED25519-SK[^]*ED25519-CERT/);
             await assert.rejects(
                 logIn({ agentSocketPath: agent.socket }),
-                /does not let root in \(tried: SSH agent\)\n.*Certificates and FIDO keys of an agent cannot be used/,
+                /authentication failed for user root \(tried: SSH agent\)\n.*Certificates and FIDO keys in an agent are not supported/,
             );
             agent.add(plain);
             await logIn({ agentSocketPath: agent.socket });

@@ -58,7 +58,7 @@ describe("a host that no SSH connection can be made to", () => {
             assert.equal(error.retryable, false);
             assert.match(
                 error.message,
-                new RegExp(`no matching ${what}: the host offers ${found}; supported here are [a-z0-9]`),
+                new RegExp(`no matching ${what}: the host offers ${found}; pulumi-mke supports [a-z0-9]`),
             );
             assert.match(error.message, new RegExp(`sshd -T \\| grep -i ${setting}`));
             assert.ok(!/kex-strict|ext-info/.test(error.message));
@@ -77,9 +77,9 @@ describe("a host that no SSH connection can be made to", () => {
         const [said, advice = ""] = error.message.split("\n");
         assert.equal(
             said,
-            `connecting on ${HOST}: no connection to port ${port} in the time allowed (timeouts.connect): no answer yet`,
+            `connecting on ${HOST}: timed out connecting to port ${port} (timeouts.connect): no response`,
         );
-        assert.match(advice, /Is the host up, is sshd running.*`connection\.port`.*raise `timeouts\.connect`/);
+        assert.match(advice, /the host is up, sshd is running.*`connection\.port`.*raise `timeouts\.connect`/);
         silent.forEach((socket) => socket.destroy());
     });
 
@@ -97,7 +97,7 @@ describe("a host that no SSH connection can be made to", () => {
         const error = await failureOf(second ?? Promise.reject(new Error("no failure was told")));
         assert.match(
             error.message,
-            /in the time allowed: connecting on 127\.0\.0\.1: connection refused on port \d+\n/,
+            /timed out connecting to port \d+: connecting on 127\.0\.0\.1: connection refused on port \d+\n/,
         );
     });
 

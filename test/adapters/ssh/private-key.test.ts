@@ -87,7 +87,7 @@ describe("a private key that cannot be used", () => {
         [
             "PuTTY's with a type that ssh2 does not read",
             { privateKey: PUTTY(2) },
-            /^is a PuTTY key of a kind that is not supported/,
+            /^is a PuTTY key of an unsupported type/,
         ],
         [
             "PuTTY's that is encrypted",
@@ -114,7 +114,7 @@ describe("a private key that cannot be used", () => {
         [
             "one with another passphrase",
             { privateKey: pkcs8(PAIRS.rsa.privateKey, "right"), privateKeyPassword: "wrong" },
-            /^cannot be read: its passphrase is another one/,
+            /^cannot be read: the passphrase is wrong/,
         ],
         [
             "one of a type that SSH does not use",

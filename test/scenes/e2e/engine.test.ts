@@ -131,7 +131,7 @@ if (pulumi === undefined) {
             const wrong = { ...sim.connectionArgs("w1"), privateKey: newSshKey() };
             await assert.rejects(
                 engine.up(program([], ["w1"], { connection: wrong })),
-                /10\.77\.0\.13: the host does not let root in/,
+                /10\.77\.0\.13: authentication failed for user root/,
             );
         });
 
