@@ -5,28 +5,51 @@ import type { ClusterFacts } from "../model/cluster";
 import { readCluster } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
-/** A refresh reads all nodes of a cluster at once; what it shows them may be this old, in milliseconds. */
-const SHARED_FOR = 2000;
+/** Milliseconds for which a snapshot counts as current. */
+const CURRENT_FOR = 2000;
+/**
+ * Milliseconds of snapshot lifetime per Node. Both a listing and a refresh take time in proportion to the number of Nodes, so a
+ * fixed lifetime would make a refresh quadratic.
+ */
+const LIFETIME_PER_NODE = 20;
 
-/** Of each way into a cluster, known by its client. */
-let views = new WeakMap<Kube, { readonly at: number; readonly view: Promise<ClusterFacts> }>();
+interface Snapshot {
+    readonly view: Promise<ClusterFacts>;
+    /** Undefined while it is being read. */
+    completed?: { readonly at: number; readonly nodes: number };
+}
 
-/** What this process has changed, its next read sees. */
+let snapshots = new WeakMap<Kube, Snapshot>();
+/** Each operation has its own ClusterConnection; those through the same controller share their Kube client. */
+const earlierReaders = new WeakSet<ClusterConnection>();
+
+/** Makes the next read see what this process has changed. */
 export function forgetViews(): void {
-    views = new WeakMap();
+    snapshots = new WeakMap();
 }
 
 /**
- * The cluster, shared by reads that come within two seconds of each other. Never for a decision that is acted on: pipelines
- * look for themselves.
+ * A snapshot of the cluster, shared by the reads of a refresh. An operation that reads again is waiting for a change and gets a
+ * current snapshot. Never use it for a decision that is acted on.
  */
 export function readShared(connection: ClusterConnection, deadline: Deadline): Promise<ClusterFacts> {
     const { kube } = connection;
-    const current = views;
+    const current = snapshots;
     const known = current.get(kube);
-    if (known !== undefined && performance.now() - known.at < SHARED_FOR) return inTurn(known.view);
-    const view = readCluster(connection, {}, deadline);
-    current.set(kube, { at: performance.now(), view });
-    view.catch(() => current.delete(kube));
-    return view;
+    const isRetry = earlierReaders.has(connection);
+    earlierReaders.add(connection);
+    if (known !== undefined && isUsable(known, isRetry)) return inTurn(known.view);
+    const snapshot: Snapshot = { view: readCluster(connection, {}, deadline) };
+    current.set(kube, snapshot);
+    snapshot.view.then(
+        ({ nodes }) => (snapshot.completed = { at: performance.now(), nodes: nodes.length }),
+        () => current.delete(kube),
+    );
+    return snapshot.view;
+}
+
+function isUsable({ completed }: Snapshot, isRetry: boolean): boolean {
+    if (completed === undefined) return true;
+    const lifetime = isRetry ? CURRENT_FOR : Math.max(CURRENT_FOR, completed.nodes * LIFETIME_PER_NODE);
+    return performance.now() - completed.at < lifetime;
 }
