@@ -1,5 +1,11 @@
 import type { Member } from "./cluster";
 
+/** The address at which a host was reached, and the addresses of its interfaces. */
+interface Addressed {
+    readonly address: string;
+    readonly addresses: readonly string[];
+}
+
 /** fe80::/10 */
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 
@@ -43,9 +49,27 @@ export function shareAddress(some: readonly string[], others: readonly string[])
  * Every address a host is known by: those of its interfaces and the one it was reached at. Without link-local ones, which tell
  * machines apart on one link only: Calico gives the same, fe80::ecee:eeff:feee:eeee, to interfaces of every machine.
  */
-export function addressesOf(host: { readonly address: string; readonly addresses: readonly string[] }): string[] {
-    const own = host.addresses.map(normalAddress).filter((address) => !IPV6_LINK_LOCAL.test(address));
-    return [...new Set([...own, normalAddress(host.address)])];
+export function addressesOf(host: Addressed): string[] {
+    return [...new Set([...withoutLinkLocal(host.addresses), normalAddress(host.address)])];
+}
+
+/**
+ * Whether two probes with the same machine ID saw one machine rather than a clone. One shared address proves nothing: bridges
+ * such as docker0 have the same address everywhere. A machine may gain addresses between probes, but clones each have an address
+ * that the other lacks.
+ */
+export function isSameMachine(one: Addressed, other: Addressed): boolean {
+    return isCoveredBy(one, other) || isCoveredBy(other, one);
+}
+
+function isCoveredBy({ address, addresses }: Addressed, other: Addressed): boolean {
+    const known = addressesOf(other);
+    const own = withoutLinkLocal(addresses);
+    return known.includes(normalAddress(address)) || (own.length > 0 && own.every((one) => known.includes(one)));
+}
+
+function withoutLinkLocal(addresses: readonly string[]): string[] {
+    return addresses.map(normalAddress).filter((address) => !IPV6_LINK_LOCAL.test(address));
 }
 
 /** The etcd member whose peers reach it at that address. */

@@ -2,7 +2,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
 import { NODE_NAME } from "../../model/node-name";
-import { addressesOf, shareAddress } from "../../model/addresses";
+import { addressesOf, isSameMachine, shareAddress } from "../../model/addresses";
 import { objectNameOf } from "./names";
 import { isNodeOf } from "../state/scenario";
 import { type Refusal, refuse } from "../plans/refusal";
@@ -51,14 +51,15 @@ export function refuseName(host: HostFacts, nodeName: string, role: Role): Refus
  * may not share one. A Node that is not Ready may be this very machine's, from before it got another name and address.
  */
 export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
-    const known = [
-        { name: helper.address, machineId: helper.machineId, addresses: helper.addresses },
-        ...nodes.filter(({ ready }) => ready),
-    ];
-    const twin = known.find(
-        ({ machineId, addresses }) => machineId === host.machineId && !shareAddress(addresses, addressesOf(host)),
+    if (host.machineId === "") return undefined;
+    if (helper.machineId === host.machineId && !isSameMachine(helper, host)) return twinRefusal(helper.address);
+    // Some cloud providers report bridge addresses too. An address that the helper also has identifies no other machine.
+    const common = helper.machineId === host.machineId ? [] : addressesOf(helper);
+    const own = addressesOf(host).filter((address) => !common.includes(address));
+    const twin = nodes.find(
+        ({ ready, machineId, addresses }) => ready && machineId === host.machineId && !shareAddress(addresses, own),
     );
-    return twin === undefined || host.machineId === "" ? undefined : twinRefusal(twin.name);
+    return twin === undefined ? undefined : twinRefusal(twin.name);
 }
 
 /** `name`: what the other machine is called. */
