@@ -1,15 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseHostKey } from "../adapters/ssh/host-key";
-import { Deadline } from "../basics/deadline";
+import { before, Deadline } from "../basics/deadline";
 import { sharedAddresses } from "../model/addresses";
 import { memberOn } from "../decide/state/member-on";
-import { MkeError, reasonOf } from "../basics/errors";
+import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
 import type { HostOperation } from "../stages/operation";
 import { ANY_KEY, type NodeInputs } from "../model/inputs";
-import { nodeNamed } from "../model/named";
 import type { Run } from "../run/run";
 import { clusterElsewhere, probePaths } from "./session";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
@@ -56,9 +55,14 @@ async function lookThrough(
 ): Promise<FoundOutputs> {
     const { target, inputs, peerAddress, nodeName, kind } = operation;
     const limit = deadline.within(LOOK_SECONDS * 1000);
-    const [host, facts] = await Promise.all([target.probe(probePaths(inputs), limit), readCluster(cluster, {}, limit)]);
-    const member = memberOn(host, facts, peerAddress);
-    const node = nodeNamed(facts.nodes, nodeName);
+    const late = (): TimeoutError =>
+        new TimeoutError({ stage: STAGE, host: cluster.helper.address, what: `timed out reading Node ${nodeName}` });
+    const [host, facts, node] = await Promise.all([
+        target.probe(probePaths(inputs), limit),
+        kind === "controller" ? readCluster(cluster, {}, limit) : undefined,
+        kind === "worker" ? before(limit, cluster.kube.node(nodeName), late) : undefined,
+    ]);
+    const member = facts && memberOn(host, facts, peerAddress);
     const places = kind === "worker" ? node?.addresses : member?.peerHosts;
     const [address = peerAddress] = sharedAddresses(places ?? [], host.addresses);
     return {
