@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { dial } from "../../provider/adapters/ssh/dial";
+import { resolveRoute } from "../../provider/adapters/ssh/route";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
@@ -58,7 +59,8 @@ describe("a bastion that waits for a host until the time is over", () => {
     it("counts as a connection that was not made", async () => {
         const login = { user: "root", port: 22, perDialTimeout: 0, dialErrorLimit: 0, password: "word" };
         const waiting = (): Promise<never> => Promise.reject(late);
-        const dialling = dial({ host: "10.0.0.1", bound: undefined }, login, waiting, Deadline.after(50));
+        const route = await resolveRoute("10.0.0.1", login, waiting, Deadline.after(50));
+        const dialling = dial({ host: "10.0.0.1", bound: undefined }, route, Deadline.after(50));
         await assert.rejects(
             dialling,
             (error: Error) => error instanceof ConnectionError && /in time/.test(error.message),

@@ -19,6 +19,9 @@ const STDERR_KEPT = 64 * 1024;
 /** Of what a profile prints before a command starts: more than a line that is waited for. */
 const LINE_KEPT = 1024;
 
+/** See `HEARTBEAT` in program.ts. */
+const withoutHeartbeats = (stderr: string): string => stderr.replaceAll("\0", "");
+
 export interface ProgramOutcome {
     readonly exitCode: number;
     readonly stdout: Buffer;
@@ -35,17 +38,19 @@ interface RunningTask {
 
 /** Runs tasks as root on one host: directly, or through sudo with or without a password. */
 export class RootShell {
-    private readonly access: RootAccess;
+    /** Known once a task has been started: the OpenSSH configuration may determine it. */
+    private user = "";
     /** The first command that gives a password. */
     private first: Promise<RunningTask> | undefined;
 
     constructor(
         private readonly endpoint: SshEndpoint,
         private readonly host: string,
-        private readonly user: string,
         private readonly sudoPassword: string | undefined,
-    ) {
-        this.access = user === "root" ? "root" : sudoPassword === undefined ? "sudo" : "sudo-with-password";
+    ) {}
+
+    private get access(): RootAccess {
+        return this.user === "root" ? "root" : this.sudoPassword === undefined ? "sudo" : "sudo-with-password";
     }
 
     /**
@@ -66,7 +71,7 @@ export class RootShell {
         const status = await this.orAbort(task, task.exit);
         const output = Buffer.concat(stdout);
         const result = decodeResult(output);
-        if (result !== undefined) return { ...result, stderr: task.stderr.toString() };
+        if (result !== undefined) return { ...result, stderr: withoutHeartbeats(task.stderr.toString()) };
         if (!hasBegun(output) && status.code !== undefined) {
             throw this.noRoot(stage, status, task.stderr.toString(), output.toString());
         }
@@ -153,6 +158,7 @@ export class RootShell {
 
     /** A password is given once until it is known to be right: many hosts lock the account of who gives three wrong ones. */
     private async start(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
+        this.user ||= await this.endpoint.user(deadline);
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
         if (this.first === undefined) return (this.first = this.startNow(task, stage, deadline));
         await this.first.catch((error: unknown) => {
@@ -264,7 +270,11 @@ export class RootShell {
             ended === undefined
                 ? "the connection ended before the command did"
                 : `something on the host ended the command before it was done (${ended})`;
-        return new ConnectionError({ stage, host: this.host, what });
+        const advice =
+            ended === undefined
+                ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
+                : undefined;
+        return new ConnectionError({ stage, host: this.host, what, advice });
     }
 
     private tooMuch(stage: string): CommandError {

@@ -22,7 +22,7 @@ export function newHosts(): Hosts {
     return {
         openHost: (address, connection, knownKey) => {
             const endpoint = pool.endpoint(address, connection, knownKey);
-            const shell = new RootShell(endpoint, address, connection.user, connection.sudoPassword);
+            const shell = new RootShell(endpoint, address, connection.sudoPassword);
             return new UnboundSshHost(address, endpoint, shell);
         },
         closeAll: () => pool.closeAll(),

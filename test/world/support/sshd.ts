@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Connection } from "../../../provider/model/inputs";
+import type { Connection, DirectConnection } from "../../../provider/model/inputs";
 import { freePort } from "./program";
 import { isOpenSsh, SSHD } from "./sshd-version";
 
@@ -79,7 +79,7 @@ export class TestSshd {
     }
 
     /** How to log in as root with the key; single fields replaced. */
-    connection(changes: Partial<Connection> = {}): Connection {
+    connection(changes: Partial<Connection> = {}): DirectConnection {
         return {
             user: "root",
             port: this.port,
