@@ -2,7 +2,7 @@
 import { isBag, isMissing, UNKNOWN } from "../model/bag";
 import { SHELL_SAFE_NAME } from "../model/ssh-login";
 import { oneLine } from "./login-text";
-import { bool, described, type Fields, map, object, quote, type Shape, text } from "./shape";
+import { bool, described, type Fields, map, object, quote, type Report, type Shape, text } from "./shape";
 
 const settings = object({
     configFile: { shape: text(configFile) },
@@ -21,7 +21,7 @@ const openSsh = described({ anyOf: [bool.schema, settings.schema] }, (value, at,
 );
 
 /** Also true while the value is unknown in a preview. */
-export function mayUseOpenSsh(connection: unknown): boolean {
+function mayUseOpenSsh(connection: unknown): boolean {
     if (!isBag(connection)) return connection === UNKNOWN;
     return !isMissing(connection["openSsh"]) && connection["openSsh"] !== false;
 }
@@ -49,6 +49,12 @@ export function connectionShape(fields: Fields, hints: Readonly<Record<string, s
         }
         return configured(value, at, report);
     });
+}
+
+/** An alias in ssh_config may contain underscores; a DNS name may not. */
+export function checkAlias(host: unknown, connection: unknown, at: string, report: Report): void {
+    if (typeof host !== "string" || !host.includes("_") || mayUseOpenSsh(connection)) return;
+    report(at, `must be an IP address or a host name, without underscores unless openSsh is set, got ${quote(host)}`);
 }
 
 function singleLine(value: string): string | undefined {

@@ -1,12 +1,14 @@
 import { isIP } from "node:net";
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME } from "../model/node-name";
+import { DEFAULT_LOGIN } from "../model/ssh-login";
 import { isBag } from "../model/bag";
 import { hostFiles } from "./host-files";
 import { hints, hookHints, NOT_A_PATH } from "./hints";
 import { directory, filePath, installFlag, labelKey, labelValue, taint } from "./kubernetes-text";
 import { hostKey, privateKey } from "./key-text";
 import { oneLine, privateAddress } from "./login-text";
+import { connectionShape } from "./open-ssh";
 import { none, only, onlyDefault } from "./one-kind";
 import {
     anything,
@@ -33,8 +35,9 @@ const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z
 /** Nothing but numbers and points is a mistyped address: no top-level domain is a number. */
 const NUMBERS = /^[0-9.]+$/;
 
+/** Underscores are for OpenSSH aliases: see `checkAlias`. */
 const host = text((value) =>
-    isIP(value) !== 0 || (value.length <= 253 && HOST_NAME.test(value) && !NUMBERS.test(value))
+    isIP(value) !== 0 || (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !NUMBERS.test(value))
         ? undefined
         : `must be an IP address or a host name, without user, port or brackets, got ${quote(value)}`,
 );
@@ -44,10 +47,10 @@ const someSeconds = number({ min: 1, expected: "1 second or more" });
 const amount = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
 
 const login: Fields = {
-    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: "root" },
+    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: DEFAULT_LOGIN.user },
     port: {
         shape: number({ min: 1, max: 65535, integer: true, expected: "a port from 1 to 65535" }),
-        fallback: 22,
+        fallback: DEFAULT_LOGIN.port,
     },
     privateKey: { shape: text(privateKey) },
     privateKeyPassword: { shape: text() },
@@ -66,7 +69,7 @@ const proxy = object(
     { proxy: "a proxy of a proxy is not supported", sudoPassword: "nothing runs as root on a bastion host" },
 );
 
-const connection = object(
+const connection = connectionShape(
     { ...login, proxy: { shape: proxy }, sudoPassword: { shape: text(oneLine) } },
     {
         host: "is an input of the resource itself; a connection may repeat it, and names no other",

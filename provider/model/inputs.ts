@@ -19,10 +19,18 @@ export type Adoption = "unmarked" | "required" | "never" | "takeOver";
 /** As `hostKey`: whatever key the host shows, each time. */
 export const ANY_KEY = "any";
 
+export interface OpenSshSettings {
+    readonly configFile?: string;
+    readonly identityFile?: string;
+    readonly options?: Readonly<Record<string, string>>;
+}
+
 /** Login to a host; names, units and defaults as in pulumi-command's `Connection`, without `host`. */
 export interface Connection {
-    readonly user: string;
-    readonly port: number;
+    /** `user` and `port` are absent if they are left to the OpenSSH configuration. */
+    readonly user?: string;
+    readonly port?: number;
+    readonly openSsh?: boolean | OpenSshSettings;
     readonly privateKey?: string;
     readonly privateKeyPassword?: string;
     readonly password?: string;
@@ -37,7 +45,10 @@ export interface Connection {
     readonly sudoPassword?: string;
 }
 
-export type ProxyConnection = Omit<Connection, "proxy" | "sudoPassword"> & { readonly host: string };
+/** A connection without `openSsh` always has a user and a port. */
+export type DirectConnection = Connection & { readonly user: string; readonly port: number };
+
+export type ProxyConnection = Omit<DirectConnection, "proxy" | "sudoPassword" | "openSsh"> & { readonly host: string };
 
 /** A controller, and the login that is used for it. */
 export interface ControllerAddress {
