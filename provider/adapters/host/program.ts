@@ -87,6 +87,14 @@ const END = "\n===== pulumi-mke end ";
 const KEY = /^[A-Z][A-Z0-9_]*$/;
 
 /**
+ * Writes a NUL byte to stderr every three seconds: sshd's ChannelTimeout closes a session without traffic, and SSH keepalives
+ * do not count. The loop ends with the shell, and its `sleep` holds none of the channel's streams.
+ */
+const HEARTBEAT =
+    `(while sleep 3 2>/dev/null && kill -0 $$ 2>/dev/null; do printf '\\000' >&2; done) </dev/null >/dev/null &\n` +
+    "pulumi_mke_heartbeat=$!";
+
+/**
  * The body is a function: a shell runs it only once it has read all of it, so a text cut off on the way does nothing.
  * The program itself reads nothing from the stream it came in. `limitSeconds`: the host ends it by then, with all it
  * started, also when the connection is gone; sshd alone would let it run on.
@@ -102,10 +110,12 @@ export function encodeProgram(name: string, values: ProgramValues, body: string,
         body,
         "}",
         ...(limitSeconds === undefined ? [] : [watchdog(limitSeconds)]),
+        HEARTBEAT,
         "printf '===== pulumi-mke begin\\n'",
         "(set -eu; pulumi_mke_program) </dev/null",
         "printf '\\n===== pulumi-mke end %s\\n' \"$?\"",
         ...(limitSeconds === undefined ? [] : ['kill "$pulumi_mke_watchdog" 2>/dev/null']),
+        'kill "$pulumi_mke_heartbeat" 2>/dev/null',
         "exit 0",
         "",
     ].join("\n");
