@@ -15,7 +15,13 @@ export type {
     PreflightArgs,
     TimeoutArgs,
 } from "./args";
-export type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
+export type {
+    ClusterArgs,
+    ConnectionArgs,
+    ControllerAddressArgs,
+    OpenSshArgs,
+    ProxyConnectionArgs,
+} from "./connection-args";
 export type { MkeNode } from "./node";
 export type {
     K0sApiSpec,

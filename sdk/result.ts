@@ -2,7 +2,7 @@ import type { Output } from "@pulumi/pulumi";
 import type {
     Adoption,
     BackupInputs,
-    Connection,
+    DirectConnection,
     DrainInputs,
     GivenCluster,
     HookInputs,
@@ -24,8 +24,8 @@ import type { NodeStatus } from "../provider/state/outputs";
  */
 export interface NodeResult {
     readonly host: Output<string>;
-    /** Secret where it holds a key or password. */
-    readonly connection: Output<Connection>;
+    /** Secret where it holds a key or password. With `openSsh`, `user` and `port` are set only if the program sets them. */
+    readonly connection: Output<DirectConnection>;
     /** As the program gave it. Secret where it holds a key or password; `controllers` and `clusterId` have in plain what is read of it. */
     readonly cluster: Output<GivenCluster>;
     /** `worker` for a worker. */

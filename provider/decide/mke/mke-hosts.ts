@@ -1,3 +1,4 @@
+import { defined } from "../../basics/defined";
 import type { PatchOperation } from "../../model/mke";
 import { sameFlags } from "../../model/flags";
 import type { NodeInputs, Role } from "../../model/inputs";
@@ -150,7 +151,7 @@ function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string
     };
     return {
         role: role satisfies Role,
-        ssh: { address: host, user, port, ...withKey(keyPath), ...(bastion && { bastion }) },
+        ssh: { address: host, ...defined({ user, port }), ...withKey(keyPath), ...(bastion && { bastion }) },
         ...(privateAddress !== undefined && { privateAddress: privateAddress.split(",", 1)[0] }),
         ...(nodeName !== undefined && { hostname: nodeName }),
         ...(installFlags.length > 0 && { installFlags: [...installFlags] }),
