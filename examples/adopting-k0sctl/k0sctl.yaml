@@ -12,3 +12,9 @@ spec:
       ssh: { address: 10.77.0.13, user: root, keyPath: ~/.ssh/id_ed25519 }
     - role: worker
       ssh: { address: 10.77.0.21, user: root, keyPath: ~/.ssh/id_ed25519 }
+  k0s:
+    config:
+      spec:
+        network:
+          # Several controllers need a load balancer, or `kubectl logs` and `kubectl exec` fail.
+          nodeLocalLoadBalancing: { enabled: true }

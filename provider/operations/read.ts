@@ -6,6 +6,7 @@ import { defined } from "../basics/defined";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { LOOK_AGAIN_FOR_LIFE } from "../decide/state/alive";
 import type { Repair } from "../decide/plans/repair";
+import { serverInUse } from "../decide/plans/stranded";
 import type { RepairAction } from "../decide/tables/mending";
 import { differingFlags } from "../decide/host/shared-flags";
 import { messageOf } from "../basics/errors";
@@ -72,6 +73,7 @@ async function readThrough(session: Session, id: string, outs: NodeOutputs): Pro
     const props = {
         ...withDrift(outs, plan.drift.length === 0 ? "ready" : "degraded", plan.drift, plan.action),
         k0sVersion,
+        ...defined({ apiServer: serverInUse(host) }),
         ...placeInEtcd(situation, outs),
         directories: otherDirectories(host, inputs.role),
     };

@@ -3,6 +3,7 @@ import { IGNORE_WORKERS } from "../decide/state/cluster-health";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
+import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { preflight } from "../stages/checks/preflight";
 import { verifySource } from "../stages/checks/verify-source";
 import { checkFiles } from "../stages/files/program-files";
@@ -28,4 +29,5 @@ export async function checkBeforeJoin(operation: HostOperation, controllers: rea
         ...(isRepair && IGNORE_WORKERS),
     });
     await checkReachability(operation, controllers);
+    await checkKonnectivity(operation);
 }

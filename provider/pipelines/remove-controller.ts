@@ -4,6 +4,7 @@ import { bothEnd } from "../basics/both-end";
 import { defined } from "../basics/defined";
 import type { Member } from "../model/cluster";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
+import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
 import { proveSameEtcd } from "../stages/checks/same-etcd";
 import {
     deleteControllerLeases,
@@ -65,6 +66,7 @@ export async function removeController(operation: Operation, removal: Controller
     const gone = member?.id ?? finished;
     if (gone !== undefined) await recordRemoved(operation, gone, host);
     const membershipChanged = gone !== undefined;
+    if (membershipChanged) await warnOfStaleKubeProxy(operation);
     await deregister(operation, removal, membershipChanged);
     if (membershipChanged) await backUpAfter(operation, "remove");
 }

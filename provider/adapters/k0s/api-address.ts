@@ -70,7 +70,7 @@ function textOf(value: unknown): string | undefined {
 }
 
 /** `name`, `name:8443`, `10.0.0.1:8443`, `[fd00::1]:8443`, `fd00::1`. */
-function splitHostPort(text: string, defaultPort: number): HostPort {
+export function splitHostPort(text: string, defaultPort: number): HostPort {
     if (isIP(text) !== 0) return { host: text, port: defaultPort };
     const { host = text, port } = /^\[?(?<host>[^\]]*?)\]?(?::(?<port>\d+))?$/.exec(text)?.groups ?? {};
     return { host, port: port === undefined ? defaultPort : Number(port) };

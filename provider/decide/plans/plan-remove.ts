@@ -233,7 +233,7 @@ function refuseStranding(situation: RemovalSituation, { verdict }: Course): Refu
     // A controller that is dead or gone strands nobody any more.
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
     const own = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
-    const stranded = strandedWorkers(cluster, subjectAddresses(situation), accessWithout(own, situation));
+    const stranded = strandedWorkers(cluster, subjectAddresses(situation), accessWithout(own, situation), own);
     if (stranded.length === 0) return undefined;
     return {
         ...refuse("workers would lose the API with this controller", stranded, "stranded-workers"),

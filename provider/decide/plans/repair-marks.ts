@@ -6,6 +6,7 @@ import { CORDON_ANNOTATION } from "../host/names";
 import { annotationOf } from "./plan-common";
 import { failing, QUIET, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledHere, nodeOf } from "../state/scenario";
+import { serverDrift } from "./stranded";
 import { taintDrift } from "../host/taints";
 
 /** Marks matter where there is a node that could be somebody else's (safety.md 6). */
@@ -27,6 +28,7 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
             ? [`Node ${nodeName} does not carry our mark`]
             : []),
         ...cordon,
+        ...serverDrift(host, node),
         ...labelDrift(node, situation.labels),
         ...taintDrift(node, situation.taints),
     ];

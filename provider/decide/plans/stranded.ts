@@ -15,14 +15,33 @@ export interface ApiAccess {
 }
 
 /**
- * Workers that would lose the API with a controller, or for which nobody knows (safety.md 20), a clause each. The `leaving` are
- * the controller's addresses. The mark on a worker's Node wins over what the cluster is configured for today: a kubelet keeps
- * the server that it joined with.
+ * Workers that would lose the API with a controller, or whose API server is unknown (safety.md 20), one clause each. A kubelet
+ * keeps the server it joined with, so that server counts, not the cluster's current configuration.
+ *
+ * `leaving`: all addresses that the controller has now. `own`: those that cannot be a floating IP.
  */
-export function strandedWorkers(cluster: ClusterFacts, leaving: readonly string[], access: ApiAccess = {}): string[] {
+export function strandedWorkers(
+    cluster: ClusterFacts,
+    leaving: readonly string[],
+    access: ApiAccess = {},
+    own: readonly string[] = [],
+): string[] {
+    const fixed = leaving.filter((address) => !shareAddress([address], cluster.virtualAddresses ?? []));
     return cluster.nodes
         .filter((node) => isWorker(node, cluster))
-        .flatMap((node) => dependence(node, cluster, leaving, access));
+        .flatMap((node) => dependence(node, cluster, { leaving: fixed, own }, access));
+}
+
+/** The server of a running worker. A stopped k0s has deleted its node-local kubeconfig, so its files are misleading. */
+export function serverInUse({ status, apiServer }: HostFacts): string | undefined {
+    return status.state === "answers" && status.role === "worker" ? apiServer : undefined;
+}
+
+/** Other stacks rely on the annotation when they remove a controller; an update rewrites it. */
+export function serverDrift(host: HostFacts, node: NodeObject | undefined): string[] {
+    const [actual, recorded] = [serverInUse(host), node?.annotations[API_SERVER_ANNOTATION]];
+    if (actual === undefined || recorded === undefined || actual === recorded) return [];
+    return [`the kubelet uses API server ${actual}, but its Node is annotated with ${recorded}`];
 }
 
 /** An external address that is a controller's own is no balancer: workers use it as they would use the controller. */
@@ -57,28 +76,36 @@ export function usesGoneController({ role, host, cluster, apiAccess = "controlle
 
 function dependence(
     { name, annotations }: NodeObject,
-    { helper, resolved = {} }: ClusterFacts,
-    leaving: readonly string[],
+    { helper, resolved = {}, workerServers = {} }: ClusterFacts,
+    { leaving, own }: { readonly leaving: readonly string[]; readonly own: readonly string[] },
     { apiAccess = "controllers", externalAddress }: ApiAccess,
 ): string[] {
-    const server = serverHost(annotations[API_SERVER_ANNOTATION]);
+    const current = workerServers[name];
+    const external = externalAddress === undefined ? undefined : normalAddress(externalAddress);
+    const server = serverHost(current?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
     if (server === undefined) {
         return apiAccess === "controllers" ? [`it is not known which API server worker ${name} uses`] : [];
     }
-    if (isLoopback(server) || (externalAddress !== undefined && server === normalAddress(externalAddress))) return [];
+    if (isLoopback(server)) return [];
     const through = `worker ${name} reaches the API through ${server}`;
-    const isLeaving = (address: string): boolean => shareAddress([address], leaving);
+    // The external address may be a floating IP that the controller only holds for now.
+    const isLeaving = (address: string): boolean => shareAddress([address], server === external ? own : leaving);
     if (isIP(server) !== 0) return isLeaving(server) ? [through] : [];
-    const found = resolved[server] ?? [];
-    if (found.length === 0) return [`${through}, and ${helper.address} cannot tell where that leads`];
+    const found = current?.addresses ?? resolved[server] ?? [];
+    if (found.length === 0) {
+        return server === external ? [] : [`${through}, and ${helper.address} cannot tell where that leads`];
+    }
     return found.every(isLeaving) ? [`${through}, which leads to ${found.join(", ")}`] : [];
 }
 
-/** Names among the servers that the Nodes are marked with, for which an address has to be found. */
-export function serverNames(nodes: readonly Pick<NodeObject, "annotations">[]): string[] {
-    const servers = nodes.map(({ annotations }) => serverHost(annotations[API_SERVER_ANNOTATION]));
-    const names = servers.filter((server) => server !== undefined && isIP(server) === 0 && !isLoopback(server));
-    return [...new Set(names.filter((name) => name !== undefined))].sort();
+/** The host names among API server URLs, each with its port. IP addresses and loopback need no lookup. */
+export function serverNames(urls: readonly (string | undefined)[]): Map<string, number> {
+    const entries = urls.flatMap((url = ""): [string, number][] => {
+        const host = serverHost(url);
+        const isName = host !== undefined && isIP(host) === 0 && !isLoopback(host);
+        return isName ? [[host, Number(new URL(url).port || 443)]] : [];
+    });
+    return new Map(entries);
 }
 
 /** Node-local: the kubelet's own load balancer. */

@@ -5,6 +5,7 @@ import { nodeNamed } from "../../model/named";
 import { isController, whichCluster } from "./identity";
 import { MATRIX, type Scenario } from "../tables/matrix";
 import { type Refusal, refuse } from "../plans/refusal";
+import { describeNotReady } from "./readiness";
 import { runsWorker } from "./role";
 
 export interface ScenarioReport {
@@ -161,7 +162,9 @@ function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | und
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
         node === undefined
             ? `Node ${nodeName} is not registered by it`
-            : `Node ${nodeName} is ${node.ready ? "Ready" : "NotReady"}`,
+            : node.ready
+              ? `Node ${nodeName} is Ready`
+              : describeNotReady(node),
     ];
 }
 

@@ -11,7 +11,7 @@ import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 /** A packet that is dropped never answers; four seconds outlast two retransmissions of a SYN. */
-const PROBE_TIMEOUT = 4000;
+export const PROBE_TIMEOUT = 4000;
 
 interface Path {
     readonly from: HostView;

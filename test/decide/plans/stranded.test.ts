@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { API_SERVER_ANNOTATION } from "../../../provider/decide/host/names";
 import { planRemove } from "../../../provider/decide/plans/plan";
 import { accessWithout, serverNames, strandedWorkers } from "../../../provider/decide/plans/stranded";
-import type { ClusterFacts } from "../../../provider/model/cluster";
+import type { ClusterFacts, WorkerServer } from "../../../provider/model/cluster";
 import { cluster, node } from "../build";
 import { leaving, refused, removed } from "../situations";
 
@@ -62,10 +62,38 @@ describe("workers that a removal strands", () => {
     });
 
     it("have names looked up only where there is a name", () => {
-        const nodes = ["https://10.0.0.3:6443", "https://localhost:7443", "https://c3.example.com:6443", "nonsense"]
-            .map((server) => ({ annotations: { [API_SERVER_ANNOTATION]: server } }))
-            .concat([{ annotations: {} as never }]);
-        assert.deepEqual(serverNames(nodes), ["c3.example.com"]);
+        const urls = [
+            "https://10.0.0.3:6443",
+            "https://localhost:7443",
+            "https://c3.example.com:6443",
+            "nonsense",
+            undefined,
+        ];
+        assert.deepEqual([...serverNames(urls)], [["c3.example.com", 6443]]);
+    });
+
+    it("are decided by what the worker reports, over its annotation and the helper's DNS", () => {
+        const count = (recorded: string, w1: WorkerServer): number =>
+            strandedWorkers(marked(recorded, { workerServers: { w1 }, resolved: { api: ["10.0.0.2"] } }), LEAVING)
+                .length;
+        assert.equal(count("https://127.0.0.1:7443", { url: "https://10.0.0.3:6443" }), 1);
+        assert.equal(count("https://10.0.0.3:6443", { url: "https://127.0.0.1:7443" }), 0);
+        assert.equal(count("https://api:6443", { url: "https://api:6443", addresses: ["10.0.0.3"] }), 1);
+    });
+
+    it("exclude those that use a virtual IP which the controller holds for now", () => {
+        const facts = marked("https://10.0.0.100:6443", { virtualAddresses: ["10.0.0.100"] });
+        assert.deepEqual(strandedWorkers(facts, [...LEAVING, "10.0.0.100"]), []);
+    });
+
+    it("include those whose external address is a name for that controller alone", () => {
+        const access = { apiAccess: "external", externalAddress: "api" } as const;
+        for (const server of ["https://api:6443", undefined]) {
+            const leadingTo = (address: string) =>
+                leaving({ cluster: marked(server, { resolved: { api: [address] } }), ...access });
+            assert.equal(refused(planRemove(leadingTo("10.0.0.3"))).topic, "stranded-workers");
+            assert.ok(removed(leadingTo("10.0.0.100")));
+        }
     });
 });
 

@@ -64,6 +64,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (port === 2379 && fromItself && this.etcdRuns) return (stream) => servers.etcd(this.host, stream);
         if (port === 2380 && this.etcdRuns) return (stream) => this.ignore(stream);
         if (port === joinPort && this.apiRuns) return (stream) => this.ignore(stream);
+        if (port === 8132 && this.apiRuns) return (stream) => this.ignore(stream);
         if (port === 10250 && this.kubelet?.running === true) return (stream) => this.ignore(stream);
         return undefined;
     }

@@ -1,0 +1,52 @@
+import { valuesOf } from "../../model/flags";
+import type { ControlPlaneAccess } from "../../model/network";
+import { type Tree, treeOf } from "../tree";
+import { apiServerOf, splitHostPort } from "./api-address";
+
+const KONNECTIVITY_AGENT_PORT = 8132;
+
+interface Configuration {
+    /** A controller's k0s.yaml, the only source of `spec.api`. */
+    readonly node: unknown;
+    /** The ClusterConfig object with dynamic configuration, otherwise the same file. */
+    readonly clusterWide: unknown;
+    readonly args: readonly string[];
+}
+
+/** Follows k0s's konnectivityagent.go and kubeproxy.go. `controller` is the default of `spec.api.address`. */
+export function controlPlaneAccessOf(
+    { node, clusterWide, args }: Configuration,
+    controller: string,
+): ControlPlaneAccess {
+    const disabled = valuesOf(args, "--disable-components").flatMap((list) => list.split(","));
+    const { nodeLocalLoadBalancing, kubeProxy } = sectionOf(clusterWide, "network");
+    const { agentPort, externalAddress } = sectionOf(clusterWide, "konnectivity");
+    const port = typeof agentPort === "number" ? agentPort : KONNECTIVITY_AGENT_PORT;
+    const api = {
+        host: apiServerOf(node, controller).host,
+        nodeLocal: treeOf(nodeLocalLoadBalancing)["enabled"] === true,
+    };
+    const konnectivity =
+        typeof externalAddress === "string" && externalAddress !== ""
+            ? { ...splitHostPort(externalAddress, port), nodeLocal: false }
+            : { ...api, port };
+    return {
+        konnectivity: disabled.includes("konnectivity-server") ? undefined : konnectivity,
+        kubeProxy: disabled.includes("kube-proxy") || treeOf(kubeProxy)["disabled"] === true ? undefined : api,
+    };
+}
+
+/** Virtual IPs of control plane load balancing, without their prefix lengths. */
+export function virtualAddressesOf(config: unknown): string[] {
+    const { enabled, keepalived } = treeOf(sectionOf(config, "network")["controlPlaneLoadBalancing"]);
+    if (enabled !== true) return [];
+    return [treeOf(keepalived)["vrrpInstances"]]
+        .flat()
+        .flatMap((instance) => treeOf(instance)["virtualIPs"])
+        .filter((address) => typeof address === "string")
+        .map((address) => address.replace(/\/\d+$/, ""));
+}
+
+function sectionOf(config: unknown, name: string): Tree {
+    return treeOf(treeOf(treeOf(config)["spec"])[name]);
+}

@@ -1,0 +1,42 @@
+import { shareAddress } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import type { ControlPlaneAccess, Route } from "../../model/network";
+
+/** By minor version, the first k0s patch release that restarts kube-proxy when its configuration changes. */
+const RESTARTS_KUBE_PROXY: Readonly<Record<number, number>> = { 33: 11, 34: 7, 35: 4 };
+
+/** For a controller that joins. Each API server needs an agent connection of its own, and agents dial a single address. */
+export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
+    if (konnectivity === undefined || isBalanced(konnectivity, cluster)) return undefined;
+    return (
+        "this cluster will have several controllers, konnectivity and no load balancer: `kubectl logs`, `kubectl exec` and " +
+        "admission webhooks will fail on all controllers but one. Enable `spec.network.nodeLocalLoadBalancing`, or set " +
+        `\`spec.api.externalAddress\` to a load balancer that also forwards port ${konnectivity.port}.`
+    );
+}
+
+/** For a controller that was removed. kube-proxy reads the k0s leader's address once, and no API shows which one it read. */
+export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
+    const { k0sVersion } = cluster.helper;
+    if (kubeProxy === undefined || isBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion)) return undefined;
+    return (
+        `kube-proxy may still use the removed controller and miss Service changes, because k0s ${k0sVersion} does not restart it. ` +
+        "Once `kubectl -n kube-system get configmap kube-proxy -o yaml` shows a remaining controller as its server, " +
+        "run `kubectl -n kube-system rollout restart daemonset kube-proxy`."
+    );
+}
+
+/** Any address that is not a controller's own counts as a load balancer. */
+function isBalanced({ host, nodeLocal }: Route, { helper, members, controlNodes }: ClusterFacts): boolean {
+    const controllers = [
+        helper.address,
+        ...members.flatMap(({ peerHosts }) => peerHosts),
+        ...controlNodes.flatMap(({ addresses }) => addresses),
+    ];
+    return nodeLocal || !shareAddress([host], controllers);
+}
+
+function restartsKubeProxy(k0sVersion: string): boolean {
+    const [, minor = 0, patch = 0] = /^v?1\.(\d+)\.(\d+)/.exec(k0sVersion)?.map(Number) ?? [];
+    return minor >= 36 || patch >= (RESTARTS_KUBE_PROXY[minor] ?? Infinity);
+}

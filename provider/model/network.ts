@@ -1,0 +1,12 @@
+/** How a component that runs on every node connects to the control plane. */
+export interface Route {
+    readonly host: string;
+    /** It connects through node-local load balancing, and so to every controller, instead of to `host`. */
+    readonly nodeLocal: boolean;
+}
+
+/** undefined: the component is disabled. */
+export interface ControlPlaneAccess {
+    readonly konnectivity: (Route & { readonly port: number }) | undefined;
+    readonly kubeProxy: Route | undefined;
+}

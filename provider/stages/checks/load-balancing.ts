@@ -1,0 +1,57 @@
+import { controlPlaneAccessOf } from "../../adapters/k0s/network";
+import { Deadline } from "../../basics/deadline";
+import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
+import { withPort } from "../../model/addresses";
+import { valuesOf } from "../../model/flags";
+import type { ControlPlaneAccess } from "../../model/network";
+import { type HostOperation, type Operation, runsWorkloads } from "../operation";
+import { PROBE_TIMEOUT } from "./check-reachability";
+
+/** Only warns: a node joins and runs pods without konnectivity, so this must not block an urgent replacement. */
+export async function checkKonnectivity(operation: HostOperation): Promise<void> {
+    const { kind, clusterFacts } = operation;
+    const access = await readAccess(operation);
+    if (kind === "controller") warn(operation, konnectivityWarning(access, clusterFacts));
+    const closed = await closedPaths(operation, access);
+    if (closed.length === 0) return;
+    warn(
+        operation,
+        `konnectivity is unreachable: ${closed.join("; ")}. \`kubectl logs\` and \`kubectl exec\` may fail until the port is open ` +
+            "(security group, firewall, load balancer).",
+    );
+}
+
+export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
+    warn(operation, kubeProxyWarning(await readAccess(operation), operation.clusterFacts));
+}
+
+async function closedPaths(operation: HostOperation, { konnectivity }: ControlPlaneAccess): Promise<string[]> {
+    if (konnectivity === undefined) return [];
+    const { kind, target, peerAddress, cluster, clusterFacts } = operation;
+    const { host, port, nodeLocal } = konnectivity;
+    // An agent's server listens already; a joining controller does not, so a refused connection proves that path.
+    const outbound = runsWorkloads(operation) ? [{ from: target, to: host, listens: true }] : [];
+    // Without node-local load balancing, a firewall may admit only the external load balancer. The helper stands for the agents if it has a Node.
+    const isDialled =
+        kind === "controller" &&
+        nodeLocal &&
+        clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helper.machineId);
+    const inbound = isDialled ? [{ from: cluster.helper, to: peerAddress, listens: false }] : [];
+    const results = [...outbound, ...inbound].map(async ({ from, to, listens }) => {
+        const result = await from.reach(to, port, Deadline.after(PROBE_TIMEOUT));
+        const isClosed = result === "blocked" || (listens && result === "refused");
+        return isClosed ? [`${from.address} → ${withPort({ host: to, port })} is ${result}`] : [];
+    });
+    return (await Promise.all(results)).flat();
+}
+
+async function readAccess({ cluster: { config, helperFacts, kube } }: Operation): Promise<ControlPlaneAccess> {
+    const { args = [], address } = helperFacts;
+    const isDynamic = valuesOf(args, "--enable-dynamic-config").at(-1) === "true";
+    const clusterWide = (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
+    return controlPlaneAccessOf({ node: config, clusterWide, args }, address);
+}
+
+function warn({ log }: Operation, text: string | undefined): void {
+    if (text !== undefined) log.line(`warning: ${text}`, "quiet");
+}
