@@ -1,6 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import type { GivenController } from "../provider/model/inputs";
 import type { NodeArgs } from "./args";
+import { intentProperties } from "./intent";
 import { refuseImport } from "./options";
 import { sdk } from "./program-sdk";
 import { propertiesOf } from "./properties";
@@ -63,7 +64,14 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
         opts: pulumi.CustomResourceOptions | undefined,
     ) {
         refuseImport(name, opts);
-        super(stub, name, { ...outputs, ...propertiesOf(name, args, opts?.parent) }, opts, "mke", type);
+        super(
+            stub,
+            name,
+            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(name, opts) },
+            opts,
+            "mke",
+            type,
+        );
         this.controllers = sdk.unsecret(this.cluster.apply(hostsIn));
     }
 }

@@ -8,6 +8,8 @@ import { Rounds } from "../basics/rounds";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 import { type EtcdMemberSeen, membersWith } from "./members";
+import type { Heartbeats } from "../model/heartbeats";
+import { askUnlessDead } from "./silent-members";
 
 /**
  * Milliseconds for one answer of a member's API server. A hung etcd answers 500 after 2 s (observed.md 6); a host without CPU to
@@ -70,22 +72,25 @@ async function see(connection: ClusterConnection, leases: readonly (LeaseObject 
     const { kube, etcd } = connection;
     const wanted = leases.filter((lease) => lease !== undefined);
     const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
+    // One after the other over one connection: to make another one takes as long.
+    const others = controlNodes.then(async () => ({ etcdMembers: await kube.etcdMembers(), mke: await kube.hasMke() }));
+    const kubelets = readNodes(kube);
+    const beats = async (): Promise<Heartbeats> => ({ ...(await kubelets), ...(await others) });
     const witnesses = Promise.all([status, members, controlNodes]).then(async ([{ memberId }, list, objects]) => {
-        const asked = list.members.map(async ({ id, peerUrls }) => {
-            const at = apiAddresses(peerUrls.map(hostOf), objects);
-            const own = id === memberId;
-            return [id, own ? await askOne(kube, wanted) : await askMember(connection, at, wanted)] as const;
+        const asked = list.members.map(async ({ id, name, peerUrls }) => {
+            if (id === memberId) return [id, await askOne(kube, wanted)] as const;
+            const peerHosts = peerUrls.map(hostOf);
+            const ask = (): Promise<Witness> => askMember(connection, apiAddresses(peerHosts, objects), wanted);
+            return [id, await askUnlessDead(kube, { id, name, peerHosts }, ask, beats)] as const;
         });
         return new Map(await Promise.all(asked));
     });
-    // One after the other over one connection: to make another one takes as long.
-    const others = controlNodes.then(async () => ({ etcdMembers: await kube.etcdMembers(), mke: await kube.hasMke() }));
     const [found, { leaderId }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
         witnesses,
         status,
         members,
         etcd.alarms(),
-        readNodes(kube),
+        kubelets,
         others,
     ]);
     return {

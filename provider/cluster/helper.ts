@@ -11,6 +11,7 @@ import { LoneControllerError, noHelper, OtherClusterError, type Skipped, skipped
 import { removedIn, wasRemoved } from "./removed-controllers";
 import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
+import type { SilentHosts } from "../basics/silent-hosts";
 
 export type { ClusterConnection } from "./controller";
 
@@ -18,6 +19,8 @@ export type { ClusterConnection } from "./controller";
 const CANDIDATE_LIMIT = 20_000;
 /** Once one can be used, the others have this long to contradict it: one that is up answers within a second or two. */
 const OTHERS_LIMIT = 8_000;
+/** The same for a host that this run has already waited for in vain. */
+const SILENT_LIMIT = 250;
 const IS_TARGET_TOO = "it is the node that is worked on, under another address";
 const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
@@ -38,6 +41,7 @@ export interface HelperRequest {
     /** Addresses of the target's machine, asked where controllers disagree: the target's own word does not count. */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
+    readonly silent?: SilentHosts;
     readonly log: Log;
     /** Where the probe looks; what k0s itself says wins. */
     readonly dataDir?: string;
@@ -180,7 +184,8 @@ async function firstOf(
     skipped: Skipped[],
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    for (const candidate of candidates) {
+    const rank = ({ host }: ControllerAddress): number => (request.silent?.has(host) === true ? 1 : 0);
+    for (const candidate of [...candidates].sort((a, b) => rank(a) - rank(b))) {
         const inspected = await inspect(request, candidate, deadline);
         if ("connection" in inspected) return inspected.connection;
         skip(request, inspected, skipped);
@@ -194,20 +199,33 @@ async function inspectAll(
     candidates: readonly ControllerAddress[],
     deadline: Deadline,
 ): Promise<Inspected[]> {
+    const askedAt = performance.now();
     const all = candidates.map((candidate) => inspect(request, candidate, deadline));
     const usable = all.map(async (one) => ("connection" in (await one) ? one : Promise.reject(new Error("unusable"))));
     await Promise.any(usable).catch(() => undefined);
     const patience = deadline.within(request.othersLimit ?? OTHERS_LIMIT);
-    return Promise.all(all.map((one, index) => orLate(one, candidates[index]?.host ?? "", patience)));
+    const { silent } = request;
+    const waits = all.map((one, index) => {
+        const host = candidates[index]?.host ?? "";
+        const limit = silent?.has(host) === true ? patience.within(SILENT_LIMIT) : patience;
+        return orLate(one, host, limit, () => silent?.add(host, askedAt));
+    });
+    return Promise.all(waits);
 }
 
 /** What comes too late is closed when it comes. */
-async function orLate(inspected: Promise<Inspected>, host: string, patience: Deadline): Promise<Inspected> {
+async function orLate(
+    inspected: Promise<Inspected>,
+    host: string,
+    patience: Deadline,
+    onLate: () => void,
+): Promise<Inspected> {
     const late = new Error("no answer in time");
     try {
         return await before(patience, inspected, () => late);
     } catch (error) {
         if (error !== late) throw error;
+        onLate();
         void inspected.then((one) => "connection" in one && one.connection.close());
         return { host, reason: late.message, retryable: true, hasNoCluster: false };
     }
@@ -230,9 +248,12 @@ function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
 }
 
 async function inspect(request: HelperRequest, candidate: ControllerAddress, deadline: Deadline): Promise<Inspected> {
+    const askedAt = performance.now();
     try {
         return { connection: await connectCandidate(request, candidate, deadline) };
     } catch (error) {
+        if (isEnough(request) && error instanceof AwayError && error.retryable)
+            request.silent?.add(candidate.host, askedAt);
         return skippedFor(candidate.host, error);
     }
 }
@@ -260,6 +281,7 @@ async function connectThrough(
 ): Promise<ClusterConnection> {
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
     const found = await findController({ ...asked, paths: { dataDir, k0sPath } }, openHost, clients);
+    request.silent?.delete(asked.controller.host);
     refuse(found.facts);
     const connection = found.connect();
     const mismatch = pinMismatch(request.pins, connection);

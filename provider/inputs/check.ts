@@ -9,6 +9,7 @@ import { k0sConfiguration } from "./k0s-configuration";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
 import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
+import { lifecycleIn } from "../model/intent";
 
 export interface CheckResult {
     /** Complete: every default filled in, values that are not known yet untouched. */
@@ -21,10 +22,11 @@ export interface CheckResult {
  * answer (Pulumi sends old inputs again under `ignoreChanges`). No failure holds a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
-    const { __provider: _, ...given } = news;
+    const { __provider: _, intent: _intent, lifecycle: declared, ...given } = news;
+    const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
     const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, combinations);
     const cluster = withoutRepeatedLogins(inputs["cluster"]);
-    return { inputs: { ...inputs, ...defined({ cluster }) }, failures };
+    return { inputs: { ...inputs, ...defined({ cluster, lifecycle }) }, failures };
 }
 
 /** The same for values of any shape with `connection` and `cluster` as nodes have them. `further`: what depends on several values. */

@@ -23,6 +23,9 @@ import type { Remembered } from "./look";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
 import { nodeAndMachine, onHost, operationOf, type Way } from "./under-lock";
+import { shareAddress } from "../model/addresses";
+import type { Run } from "../run/run";
+import { recordResource } from "../stages/membership/record-resource";
 
 /** What an add is about, from the program and from state. */
 export interface Addition {
@@ -33,6 +36,8 @@ export interface Addition {
     readonly remembered: Remembered;
     /** What an earlier run gave k0s, where the program says something else now: it may be why the join did not end. */
     readonly given?: KnownSettings;
+    /** It replaces a dead node. */
+    readonly isRepair?: boolean;
     /** The error for Pulumi, where it failed after it had begun: the node may be half made. */
     readonly failed: (operation: HostOperation, error: unknown) => unknown;
 }
@@ -66,7 +71,8 @@ export async function addUnder(adding: Addition, way: Way): Promise<FoundOutputs
 /** What our own interrupted operation left is taken back first, and then everything is looked at afresh. */
 async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, way: Way): Promise<Added> {
     const { node, mark } = adding;
-    let operation = onHost(operationOf(node, way, situation, mark), way.session, plan.host);
+    const isRepair = adding.isRepair === true;
+    let operation = onHost({ ...operationOf(node, way, situation, mark), isRepair }, way.session, plan.host);
     // A join compares versions itself, once the host is checked.
     if (plan.undo !== undefined || plan.steps.kind !== "join") await refuseWhileVersionsMove(operation);
     node.progress.begun = true;
@@ -75,15 +81,21 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
     try {
         plan.notes.forEach((note) => operation.log.line(note));
         node.progress.origin = mark.origin ?? originOf(plan);
-        if (plan.undo === undefined) await carryOut(operation, plan, adding.given);
+        if (plan.undo === undefined) await carryOut(operation, node.run, plan, adding.given);
         else {
             await undoJoin(operation, plan.undo);
             const afresh = await lookAgain(addition(adding), way);
             if (afresh.plan.undo !== undefined) throw stillHalfDone(node);
-            operation = onHost(operationOf(node, way, afresh.situation, mark), way.session, afresh.plan.host);
-            await carryOut(operation, afresh.plan);
+            operation = onHost(
+                { ...operationOf(node, way, afresh.situation, mark), isRepair },
+                way.session,
+                afresh.plan.host,
+            );
+            await carryOut(operation, node.run, afresh.plan);
         }
-        return { id: idOf(operation), found: await foundReady(operation, node.run) };
+        const found = await foundReady(operation, node.run);
+        await recordResource(operation, found.memberId, node.run.program.lifecycleOf(node.inputs.owner));
+        return { id: idOf(operation), found };
     } catch (error) {
         throw adding.failed(operation, error);
     }
@@ -99,6 +111,7 @@ export function idOf({ cluster, nodeName }: HostOperation): string {
 
 async function carryOut(
     operation: HostOperation,
+    run: Run,
     { steps, verdict, resumes }: AddPlan,
     given?: KnownSettings,
 ): Promise<void> {
@@ -106,7 +119,7 @@ async function carryOut(
     if (resumes !== undefined && steps.kind !== "join") await bringFiles(operation);
     switch (steps.kind) {
         case "join":
-            await join(operation, steps.cleanStaleObject ? verdict?.object : undefined);
+            await join(operation, run, steps.cleanStaleObject ? verdict?.object : undefined);
             break;
         case "continue-worker":
         case "continue-controller":
@@ -127,9 +140,9 @@ async function bringFiles(operation: HostOperation): Promise<void> {
 }
 
 /** `stale`: as for a controller's join. */
-async function join(operation: HostOperation, stale: EtcdMemberObject | undefined): Promise<void> {
+async function join(operation: HostOperation, run: Run, stale: EtcdMemberObject | undefined): Promise<void> {
     if (operation.kind === "worker") await addWorker(operation);
-    else await addController(operation, controllers(operation), stale);
+    else await addController(operation, controllers(operation, run), stale);
 }
 
 async function continueJoin(operation: HostOperation, rest: RestOfJoin): Promise<void> {
@@ -138,9 +151,11 @@ async function continueJoin(operation: HostOperation, rest: RestOfJoin): Promise
 }
 
 /** Every controller the program can log in to; each tries its way to the new node (safety.md 16). */
-function controllers({ inputs, cluster }: HostOperation): HostView[] {
+export function controllers({ inputs, cluster, clusterFacts }: HostOperation, { silent }: Run): HostView[] {
+    const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const isGone = (host: string): boolean => silent.has(host) && !shareAddress([host], peers);
     const others = inputs.cluster.controllers.filter(
-        ({ host }) => host !== inputs.host && host !== cluster.helper.address,
+        ({ host }) => host !== inputs.host && host !== cluster.helper.address && !isGone(host),
     );
     return [cluster.helper, ...others.map(({ host, connection }) => openHost(host, connection))];
 }

@@ -3,10 +3,10 @@ import type { GivenInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import { type HostOperation, newProgress } from "../stages/operation";
 import { InitFailure, type NodeOutputs, outputsOf } from "../state/outputs";
-import { addition, idOf } from "./add-node";
-import { attempt } from "./attempt";
+import { idOf } from "./add-node";
 import { foundHalfMade } from "./found";
 import type { Node } from "./session";
+import { addAsSuccessor } from "./succession";
 
 /**
  * Makes the host a node of the cluster, or adopts it if it is one already. Throws plainly while nothing was changed;
@@ -21,7 +21,7 @@ export async function create(run: Run, given: GivenInputs): Promise<{ id: string
         const outs = outputsOf(given, foundHalfMade(operation));
         return new InitFailure({ id: idOf(operation), inputs, outs, error });
     };
-    const add = addition({ node, mark, knowledge: { state: mark, isNew: true }, remembered: {}, failed });
-    const { id, found } = await attempt(node, add);
+    const knowledge = { state: mark, isNew: true } as const;
+    const { id, found } = await addAsSuccessor({ node, mark, knowledge, remembered: {}, failed });
     return { id, outs: outputsOf(given, found) };
 }

@@ -9,6 +9,7 @@ import type { HostFacts } from "../model/host";
 import { decideRebuild, decideRepair, hasBegun, type Knowledge } from "./decide";
 import type { Situation } from "./look";
 import type { Session } from "./session";
+import { removeUnreachableCommand } from "../model/intent";
 
 /** How an update brings a node in line: an add of ours that did not end is finished, what drifted is repaired or rebuilt. */
 export type UpdatePlan = Pick<Repair, "drift" | "lookAgain" | "lookAgainFor"> &
@@ -26,7 +27,11 @@ export function decideUpdate(session: Session, situation: Situation, knowledge: 
     if (situation.otherHostKey) return otherHostKey(session, situation, begun);
     const repair = decideRepair(session, situation, knowledge);
     if (repair === undefined || host === undefined) {
-        return cannotRepair({ drift: [unreachable ?? "the host does not answer"], lookAgain: false }, begun);
+        const advice =
+            "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
+            `run \`${removeUnreachableCommand([session.inputs.host])}\`.`;
+        const drift = [unreachable ?? "the host does not answer"];
+        return cannotRepair({ drift, lookAgain: false, ...(situation.loginRejected !== true && { advice }) }, begun);
     }
     const { drift, action, lookAgain, lookAgainFor } = repair;
     const patience = { lookAgain, ...defined({ lookAgainFor }) };

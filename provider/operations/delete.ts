@@ -18,6 +18,8 @@ import type { Situation } from "./look";
 import type { Node, Session } from "./session";
 import { notReset, takeOut } from "./take-out";
 import { operationOf, type Way, withHost } from "./under-lock";
+import { ConnectionError } from "../basics/errors";
+import { withStateDeleteAdvice } from "./cluster-gone";
 
 /**
  * Takes a node out of its cluster and resets its machine. Fails before anything is touched when the cluster would not
@@ -26,7 +28,7 @@ import { operationOf, type Way, withHost } from "./under-lock";
 export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
     await requireEngine("delete");
     const kind = kindOf(outs.role);
-    const inputs = run.permissions.addedTo(kind, inputsOf(outs));
+    const inputs = run.removalInputs(outs, inputsOf(outs));
     const node: Node = { inputs, run, state: outs, progress: newProgress(outs.installedBinary) };
     const itself: Removal = {
         ...{ kind, clusterId: outs.clusterId, nodeName: outs.nodeName, host: outs.host },
@@ -39,9 +41,17 @@ export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
 
 async function removeNode(node: Node, outs: NodeOutputs, itself: Removal): Promise<void> {
     if (await removedAfterEnd(node.run, outs)) return;
+    const work = removing(node, outs, itself);
+    const cluster = { wasReached: false };
+    const decide: typeof work.decide = (session, seen) => {
+        cluster.wasReached = true;
+        return work.decide(session, seen);
+    };
     try {
-        await attempt(node, removing(node, outs, itself));
+        await attempt(node, { ...work, decide });
     } catch (error) {
+        if (!cluster.wasReached && error instanceof ConnectionError && error.retryable)
+            throw withStateDeleteAdvice(error, outs);
         if (!mayResetAlone(node.inputs, error)) throw error;
         await resetAlone(node, outs, error);
     }

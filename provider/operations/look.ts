@@ -21,7 +21,7 @@ import { readShared } from "../cluster/shared-view";
 import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { nodeNamed } from "../model/named";
-import { tellingProgress } from "../basics/progress";
+import { PROBE_STAGE as STAGE, type Probed, probeHost, probeUnlessDead } from "./probe-host";
 import { withResolvedServers } from "./worker-servers";
 import type { Again } from "./patience";
 import { glanceSeconds, isUnreachable, probePaths, type Session } from "./session";
@@ -34,6 +34,8 @@ export interface Situation {
     readonly unreachable: string | undefined;
     /** It shows another SSH host key than the program or state names: another machine (safety.md 4). */
     readonly otherHostKey: boolean;
+    /** An SSH server responded and rejected the login. */
+    readonly loginRejected?: true;
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
     readonly peerAddress: string;
@@ -54,7 +56,6 @@ export interface Remembered {
     readonly leaves?: true;
 }
 
-const STAGE = "looking at the host";
 const LOOK_SECONDS = 60;
 /** An etcd that serves answers a status at once; one that hangs never does. */
 const ETCD_PATIENCE = 3000;
@@ -66,7 +67,7 @@ export function look(session: Session, remembered: Remembered, lease?: LeaseObje
     const view = readCluster(session.cluster, options, deadline).then((facts) =>
         withResolvedServers(session, facts, deadline),
     );
-    return lookAt(session, remembered, view, () => probeHost(session, session.inputs.timeouts.connect));
+    return lookAt(session, remembered, view, () => probeUnlessDead(session, remembered, view));
 }
 
 /** For a refresh, in which many nodes look at one cluster. A controller's etcd is asked while the host is looked at. */
@@ -139,20 +140,8 @@ async function isAnother(session: Session, state: { readonly machineId?: string 
     return "host" in answer && isOtherMachine(answer.host, state);
 }
 
-type Probed = { readonly host: HostFacts } | { readonly failure: ConnectionError };
-
 function isOtherKey(answer: Probed): boolean {
     return "failure" in answer && !isUnreachable(answer.failure);
-}
-
-async function probeHost({ probe, inputs, log }: Session, patience: number): Promise<Probed> {
-    try {
-        const limit = patience === inputs.timeouts.connect ? "timeouts.connect" : undefined;
-        return { host: await tellingProgress(log, STAGE, Deadline.afterSeconds(patience, limit), probe) };
-    } catch (error) {
-        if (error instanceof ConnectionError) return { failure: error };
-        throw error;
-    }
 }
 
 /** What is left to decide on when the host cannot be asked; without a name from an earlier run, nothing is. */
@@ -170,6 +159,7 @@ function withoutHost(
         host: undefined,
         unreachable: reasonOf(failure),
         otherHostKey: !isUnreachable(failure),
+        ...(isUnreachable(failure) && !failure.retryable && { loginRejected: true }),
         cluster,
         nodeName,
         peerAddress: remembered.peerAddress ?? nodeIps(inputs)[0] ?? inputs.host,

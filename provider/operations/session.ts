@@ -85,6 +85,7 @@ export async function openSession(
         onlyToRead: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await target.probe(probePaths(inputs), deadline)),
         openHost,
+        silent: run.silent,
         log,
         dataDir: inputs.dataDir,
         k0sPath: inputs.k0s.installPath,

@@ -3,7 +3,7 @@ import type { RemovePlan } from "../decide/plans/plan";
 import type { Refusal } from "../decide/plans/refusal";
 import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
-import type { NodeOutputs } from "../state/outputs";
+import type { Operation } from "../stages/operation";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
 import { operationOf, withHost, type Way } from "./under-lock";
@@ -11,14 +11,15 @@ import { operationOf, withHost, type Way } from "./under-lock";
 /** Takes a node out of its cluster, and what is on its machine. `recordAs`: of what it is a part. */
 export async function takeOut(
     node: Node,
-    outs: NodeOutputs,
+    outs: Pick<Operation, "token" | "presumedDead"> & { readonly installedBinary?: boolean },
     { situation, plan }: Decided<RemovePlan>,
     way: Way,
     recordAs: "remove" | "rebuild" = "remove",
 ): Promise<void> {
     const { session } = way;
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
-    const operation = operationOf(node, way, situation, outs);
+    const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
+    const operation = { ...operationOf(node, way, situation, outs), isRepair, presumedDead: outs.presumedDead };
     const host = plan.touchesHost ? withHost(operation, session, situation) : undefined;
     node.progress.begun = true;
     const removal = { ...plan, host, recordAs };

@@ -1,5 +1,5 @@
 import { defined } from "../basics/defined";
-import { reasonOf } from "../basics/errors";
+import { ConnectionError, reasonOf } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
 import type { Origin } from "../model/host";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
@@ -7,7 +7,7 @@ import type { Run } from "../run/run";
 import { type HostOperation, newProgress } from "../stages/operation";
 import { changedInputs, isStoredOnly } from "../state/diff";
 import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../state/outputs";
-import { type Addition, addition, addUnder } from "./add-node";
+import { type Addition, addUnder } from "./add-node";
 import { attempt, type Work } from "./attempt";
 import { knowledgeOf } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
@@ -18,6 +18,9 @@ import { nameAgain, rebuildNode } from "./rebuild";
 import { repair, settingsBefore } from "./repair";
 import { logOf, type Node, type Session } from "./session";
 import { type Locked, onHost, operationOf } from "./under-lock";
+import { recordResource } from "../stages/membership/record-resource";
+import { foundDown, type StoreOnly, storeWhileDown } from "./store-while-down";
+import { addAsSuccessor } from "./succession";
 
 /**
  * Brings a node to what the program says: finishes an add that did not reach its end, repairs what drifted, and applies
@@ -39,13 +42,14 @@ export async function update(
     try {
         const found =
             olds.status === "joining"
-                ? (await attempt(node, addition(adding))).found
+                ? (await addAsSuccessor(adding)).found
                 : await attempt(node, bringingInLine(node, olds, adding));
         const { origin: made } = found;
         return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
     } catch (error) {
         // What its removal needs must get into the state, although nothing can be done for the node any more.
-        if (!mayResetAlone(news, error) || !changesOnlyStored(olds, news)) throw error;
+        const isDown = error instanceof ConnectionError && error.retryable && olds.status === "unreachable";
+        if (!(isDown || mayResetAlone(news, error)) || !changesOnlyStored(olds, news)) throw error;
         logOf(news).line(`${reasonOf(error)}: only its inputs are stored`);
         return { outs: stored(olds, news, given) };
     }
@@ -56,7 +60,13 @@ function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
 }
 
 function stored(olds: NodeOutputs, news: NodeInputs, given: GivenInputs): NodeOutputs {
-    return outputsOf(given, { ...foundIn(olds), hostKey: keyToKnow(news, olds.hostKey) });
+    const outs = outputsOf(given, { ...foundIn(olds), hostKey: keyToKnow(news, olds.hostKey) });
+    // A controller's output mirrors its record in the cluster, which was not written.
+    return news.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle(outs);
+}
+
+function withoutLifecycle({ lifecycle: _, ...outs }: NodeOutputs): NodeOutputs {
+    return outs;
 }
 
 function changesOnlyStored(olds: NodeOutputs, news: NodeInputs): boolean {
@@ -72,22 +82,33 @@ function finishing(node: Node, olds: NodeOutputs, failed: Addition["failed"]): A
     };
 }
 
-function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<UpdatePlan, FoundOutputs> {
+function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<UpdatePlan | StoreOnly, FoundOutputs> {
+    const lifecycle = node.run.program.lifecycleOf(node.inputs.owner);
     return {
         remembered: olds,
         joins: true,
         locks: (situation, session) => lockedFor(session, olds, situation),
         moves: ({ kind }) => kind === "rebuild" || kind === "refuse",
-        decide: (session, { situation, record }) => decideUpdate(session, situation, knowledgeOf(olds, record)),
+        decide: (session, { situation, record }) =>
+            storeWhileDown(session, situation, olds) ?? decideUpdate(session, situation, knowledgeOf(olds, record)),
         act: async ({ situation, plan }, way) => {
             switch (plan.kind) {
+                case "store":
+                    await recordResource(operationOf(node, way, situation, olds), olds.memberId, lifecycle);
+                    way.session.log.line(
+                        `warning: ${plan.why}; its settings are stored, and the drift remains`,
+                        "quiet",
+                    );
+                    return foundDown(olds);
                 case "finish":
                     return addUnder(adding, way);
                 case "rebuild":
                     return rebuildNode(adding, olds, { situation, plan }, way);
                 case "repair": {
                     const operation = onHost(operationOf(node, way, situation, olds), way.session, plan.host);
-                    return repair(node, operation, plan.repair, olds);
+                    const found = await repair(node, operation, plan.repair, olds);
+                    await recordResource(operation, found.memberId, lifecycle);
+                    return found;
                 }
             }
         },

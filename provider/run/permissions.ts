@@ -1,15 +1,10 @@
 import { defined } from "../basics/defined";
 import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
-import type { Bag } from "../model/bag";
+import { normalAddress, shareAddress } from "../model/addresses";
+import { REMOVE_UNREACHABLE } from "../model/intent";
+import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
 import { controllersIn } from "./known-controllers";
-
-interface Said {
-    readonly permissions: Given;
-    /** By host: of the resource itself and of the controllers it names. */
-    readonly logins: ReadonlyMap<string, Connection>;
-}
-
-type Given = Partial<Pick<NodeInputs, "allowStrandedWorkers" | "onUnreachable">>;
+import type { NodeOutputs } from "../state/outputs";
 
 /**
  * What the program says now of removals that need somebody's word, and of logins. A node that is replaced, or whose removal was
@@ -17,27 +12,62 @@ type Given = Partial<Pick<NodeInputs, "allowStrandedWorkers" | "onUnreachable">>
  * program could ever let that removal happen, and a replacement would need keys that are no longer valid.
  */
 export class Permissions {
-    private readonly said = new Map<string, Said>();
+    private readonly said = new Map<string, Bag>();
+    private readonly granted = new Set<string>();
 
     /** Keeps what checked inputs say; a resource is known by its owner. */
     remember(kind: NodeKind, inputs: Bag): void {
-        const { owner, allowStrandedWorkers, onUnreachable } = inputs;
-        if (typeof owner !== "string") return;
-        const permissions: Given = {
-            ...(typeof allowStrandedWorkers === "boolean" && { allowStrandedWorkers }),
-            ...((onUnreachable === "fail" || onUnreachable === "remove-from-cluster") && { onUnreachable }),
-        };
-        this.said.set(keyOf(kind, owner), { permissions, logins: loginsIn(inputs) });
+        const { owner } = inputs;
+        if (typeof owner === "string") this.said.set(keyOf(kind, owner), inputs);
     }
 
     /** The inputs of a removal: those in state, and what the program of this process says of the same resource. */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
         const now = this.said.get(keyOf(kind, inputs.owner));
-        if (now === undefined) return inputs;
-        const { cluster } = inputs;
-        const controllers = cluster.controllers.map((controller) => withLogin(controller, now));
-        return { ...withLogin(inputs, now), ...now.permissions, cluster: { ...cluster, controllers } };
+        return now === undefined ? inputs : withCurrentSettings(inputs, now);
     }
+
+    /** A successor was permitted to remove this node, so the engine's delete is permitted too. */
+    grant(clusterId: string, peerAddress: string): void {
+        this.granted.add(`${clusterId} ${normalAddress(peerAddress)}`);
+    }
+
+    /** True if this run may remove the node without its host, whatever its inputs specify. */
+    isGranted({
+        clusterId = "",
+        host,
+        peerAddress = host,
+    }: Pick<NodeOutputs, "clusterId" | "host" | "peerAddress">): boolean {
+        return (
+            shareAddress([host, peerAddress], namedUnreachable()) ||
+            this.granted.has(`${clusterId} ${normalAddress(peerAddress)}`)
+        );
+    }
+}
+
+/** The hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
+export function namedUnreachable(): string[] {
+    return (process.env[REMOVE_UNREACHABLE] ?? "").split(/[\s,]+/).filter((host) => host !== "");
+}
+
+/** Stored inputs with the permissions, limits and credentials of `now`. Values that it lacks or does not know yet stay as stored. */
+export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
+    const logins = loginsIn(now);
+    const controllers = stored.cluster.controllers.map((controller) => withLogin(controller, logins));
+    const [lock, preflight] = [known(now["lock"], "adoptStale"), known(now["preflight"], "maxNotReadyWorkers")];
+    return {
+        ...withLogin(stored, logins),
+        ...known(now, "onUnreachable"),
+        ...known(now, "allowStrandedWorkers"),
+        cluster: { ...stored.cluster, ...known(now["cluster"], "minControllers"), controllers },
+        ...(lock && { lock: { ...stored.lock, ...lock } }),
+        ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
+    };
+}
+
+function known(settings: unknown, name: string): Bag | undefined {
+    const value = bagOf(settings)[name];
+    return isMissing(value) || holdsUnknown(value) ? undefined : { [name]: value };
 }
 
 function loginsIn({ host, connection, cluster }: Bag): Map<string, Connection> {
@@ -45,7 +75,7 @@ function loginsIn({ host, connection, cluster }: Bag): Map<string, Connection> {
 }
 
 /** The host key stays the one in state: the removal is about the machine that showed it. */
-function withLogin<T extends ControllerAddress>(before: T, { logins }: Said): T {
+function withLogin<T extends ControllerAddress>(before: T, logins: ReadonlyMap<string, Connection>): T {
     const login = logins.get(before.host);
     if (login === undefined) return before;
     const { hostKey: _, ...connection } = login;

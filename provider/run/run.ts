@@ -3,8 +3,12 @@ import type { Bag } from "../model/bag";
 import type { HostFacts } from "../model/host";
 import { Beside } from "./beside";
 import { KnownControllers } from "./known-controllers";
-import { Permissions } from "./permissions";
+import { Permissions, withCurrentSettings } from "./permissions";
 import { Tokens } from "./tokens";
+import { Program } from "./program";
+import { SilentHosts } from "../basics/silent-hosts";
+import { kindOf, type NodeInputs } from "../model/inputs";
+import type { NodeOutputs } from "../state/outputs";
 
 /**
  * What one process remembers from one operation to the next. Pulumi starts a process for each of its commands, so all of this is
@@ -14,6 +18,8 @@ export class Run {
     readonly controllers = new KnownControllers();
     readonly tokens = new Tokens();
     readonly permissions = new Permissions();
+    readonly program = new Program();
+    readonly silent = new SilentHosts();
     readonly beside = new Beside();
     /**
      * Ids of clusters whose last controller was removed. It is the record for what the same `destroy` deletes later; for the last
@@ -22,6 +28,14 @@ export class Run {
     private readonly endedClusters = new Set<string>();
     /** Machines that join, by their ids: the cluster knows nothing yet of those that join at the same time. */
     private readonly joining = new Map<string, HostFacts>();
+
+    /** The inputs that govern a removal: the stored ones, overridden by the current intent as far as it has reached this process. */
+    removalInputs(node: NodeOutputs, stored: NodeInputs): NodeInputs {
+        const own = this.permissions.addedTo(kindOf(node.role), stored);
+        const component = this.program.droppedBy(node);
+        const inputs = component === undefined ? own : withCurrentSettings(own, component.settings);
+        return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
+    }
 
     clusterEnded(clusterId: string | undefined): void {
         if (clusterId !== undefined) this.endedClusters.add(clusterId);

@@ -5,6 +5,7 @@ import type { HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
+import type { NodeIdentity } from "../decide/state/dead";
 
 /** What a pipeline works with: one node, one cluster, the lock that is held, and the facts the decision was made on. */
 export interface Operation {
@@ -24,6 +25,10 @@ export interface Operation {
     /** Ownership token of the resource (safety.md 6). */
     readonly token: string;
     readonly progress: Progress;
+    /** It removes or replaces a dead node: other broken nodes do not block it (safety.md 25). */
+    readonly isRepair?: boolean;
+    /** It may remove this node only while it is provably dead (safety.md 25). */
+    readonly presumedDead?: NodeIdentity | undefined;
     /** Runs the action while no more nodes of the cluster drain than `drain.concurrency` allows (safety.md 21). */
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */

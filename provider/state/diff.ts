@@ -79,10 +79,16 @@ function bagsOf(stored: Bag, given: Bag): Bags {
     return { olds, before: withTodaysDefaults(before, news), news };
 }
 
-function changesBetween({ before, news }: Bags): string[] {
+function changesBetween({ olds, before, news }: Bags): string[] {
     const names = new Set([...Object.keys(before), ...Object.keys(news)]);
-    names.delete("__provider");
-    return [...names].filter((name) => !isSame(name, before[name], news[name]));
+    for (const internal of ["__provider", "intent", "lifecycle"]) names.delete(internal);
+    const changed = [...names].filter((name) => !isSame(name, before[name], news[name]));
+    return hasStaleRecord(olds, news) ? [...changed, "lifecycle"] : changed;
+}
+
+/** A controller's record in the cluster must follow its resource options (safety.md 25). State without a record needs no update. */
+function hasStaleRecord({ role, lifecycle }: Bag, news: Bag): boolean {
+    return role !== "worker" && lifecycle !== undefined && !isDeepStrictEqual(lifecycle, news["lifecycle"]);
 }
 
 function isSame(name: string, before: unknown, after: unknown): boolean {

@@ -5,6 +5,7 @@ import { completeInputs } from "../inputs/check";
 import { SCHEMA_VERSION } from "./migrations";
 import { type Bag, holds } from "../model/bag";
 import { partsOf } from "../model/owner";
+import type { Lifecycle } from "../model/intent";
 
 /**
  * `joining`: the add pipeline did not reach its end. `degraded`: the last look found drift. `unreachable`: the last look
@@ -49,6 +50,7 @@ export interface FoundOutputs {
 export interface NodeOutputs extends Omit<GivenInputs, "nodeName">, FoundOutputs {
     /** The input `nodeName`, kept apart because the output of that name is what the node is really called. */
     readonly requestedNodeName?: string | undefined;
+    readonly lifecycle?: Lifecycle | undefined;
     readonly schemaVersion: number;
 }
 

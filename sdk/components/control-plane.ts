@@ -4,6 +4,7 @@ import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { getKubeconfigOutput } from "../functions";
+import { declareIntent } from "../intent";
 import { refuseSkippedRemoval } from "../options";
 import { sdk } from "../program-sdk";
 import { driftOf } from "./drift";
@@ -30,7 +31,7 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
     onDestroy?: "fail" | "reset";
     /**
      * As for a node. Default: `controllers` are the hosts, `connection` is that of the nodes, and `minControllers` the number of
-     * hosts, one less with `in-place`. To scale down, lower `minControllers` in an `up` of its own first.
+     * hosts, one less with `in-place`. The current limits also apply to hosts that are deleted from `hosts`.
      */
     cluster?: Partial<ClusterArgs>;
 }
@@ -69,6 +70,11 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // In place a machine waits for the nodes before it, which have to know all addresses.
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
+        declareIntent(this, {
+            ...{ name, places, opts, settings: shared },
+            sharesAddresses: args.cluster?.controllers === undefined,
+            joinsFirst: !inPlace && !places.some(mayLeaveFirst),
+        });
         for (const place of places) {
             const { key, name: child, opts: own, ...inputs } = inPlace ? inItsPlace(place, onMachine(place)) : place;
             const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
@@ -92,6 +98,11 @@ export class MkeControlPlane extends sdk.ComponentResource {
 }
 
 type Controller = Place<ControllerInputs>;
+
+/** A successor that keeps the name or the private address is created after its predecessor is deleted. */
+function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean {
+    return nodeName !== undefined || privateAddress !== undefined || opts?.deleteBeforeReplace === true;
+}
 
 /** The cluster as its controllers are to see it. */
 function clusterOf(

@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import type { MkeWorkerNodeArgs } from "../args";
+import { declareIntent } from "../intent";
 import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
 import { MkeWorkerNode } from "../worker-node";
@@ -35,9 +36,11 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         super("mke:index:WorkerPool", name, {}, opts);
         const { hosts, machine, maxUnavailable, ...shared } = args;
         const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
-        const nodes = placesIn(name, hosts).map((place): [string, MkeWorkerNode] => {
-            const machineOptions = { parent: this, dependsOn: [] };
-            const { key, name: child, opts: own, ...inputs } = withMachine(place, machine, machineOptions);
+        const places = placesIn(name, hosts).map((place) =>
+            withMachine(place, machine, { parent: this, dependsOn: [] }),
+        );
+        declareIntent(this, { name, places, opts, settings: shared });
+        const nodes = places.map(({ key, name: child, opts: own, ...inputs }): [string, MkeWorkerNode] => {
             const nodeArgs = { ...shared, ...pool, ...inputs };
             return [key, new MkeWorkerNode(child, nodeArgs, sdk.mergeOptions(own, { parent: this }))];
         });

@@ -1,22 +1,34 @@
 import { type Life, LOOK_AGAIN_FOR_LIFE } from "./alive";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
+import { removeUnreachableCommand } from "../../model/intent";
 
-const BACK_OR_GONE =
-    'Once it answers, run this again. If its machine is gone for good, set `onUnreachable: "remove-from-cluster"`, run `pulumi up`, ' +
-    "which stores that, and then remove the resource.";
+function backOrGone(host: string): string {
+    return (
+        `Once it answers, run this again. If its machine is gone for good, run \`${removeUnreachableCommand([host])}\`. ` +
+        "The variable takes a comma-separated list of hosts, and works with `pulumi destroy` too."
+    );
+}
 
 /**
  * Whether a host that cannot be asked keeps its node from being removed (safety.md 4). Another host key is another machine, and
  * what is left of a dead node goes; a node that lives has only got a new key, or another machine has its address.
  */
 export function refuseUnreachable(
-    { host, inputs, otherHostKey }: Pick<RemovalSituation, "host" | "inputs" | "otherHostKey">,
+    {
+        host,
+        inputs,
+        otherHostKey,
+        peerAddress,
+    }: Pick<RemovalSituation, "peerAddress" | "host" | "inputs" | "otherHostKey">,
     { life, why }: Life,
 ): Refusal | undefined {
     if (host !== undefined || inputs.onUnreachable === "remove-from-cluster") return undefined;
     if (otherHostKey === undefined) {
-        return { ...refuse("the host does not answer, and onUnreachable is fail", []), advice: BACK_OR_GONE };
+        return {
+            ...refuse("the host does not answer, and onUnreachable is fail", []),
+            advice: backOrGone(inputs.host ?? peerAddress),
+        };
     }
     if (life === "dead") return undefined;
     const is = life === "alive" ? "the node is alive" : "the node may be alive";

@@ -13,6 +13,7 @@ import { RefusedError } from "../../basics/errors";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
+import { requireDead } from "./prove-dead";
 
 const LOOK_SECONDS = 30;
 
@@ -47,9 +48,12 @@ export async function proveRemovable(
     id: bigint,
     method: LeaveMethod,
 ): Promise<void> {
-    const { members } = await proveUnchanged(operation, stage);
+    const facts = await proveUnchanged(operation, stage);
+    const { members } = facts;
     const member = members.find((candidate) => candidate.id === id);
     if (member === undefined) return;
+    // The machine may have come back during the backup.
+    if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
     const removal = removalOf(member, members, operation.inputs.cluster.minControllers);
     demand(operation, stage, members, mayRemove(removal));
     const era = eraOf(operation.cluster.helperFacts.k0sVersion);

@@ -1,0 +1,47 @@
+import type { Kube } from "../adapters/kube";
+import { before, Deadline } from "../basics/deadline";
+import type { Member } from "../model/cluster";
+import { DEAD_AFTER, heartbeatAge, type Heartbeats } from "../model/heartbeats";
+
+/** Milliseconds for a member without heartbeats; the API server of a hung etcd responds after 2 s (observed.md 6). */
+const FIRST_WAIT = 3000;
+
+/** Per cluster connection: members that did not respond, and whether a request to them is still open. */
+const unanswered = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
+
+/**
+ * Asks a member's API server. A member that has had no heartbeat for a minute is waited for only once: from then on it is asked in the
+ * background, until it responds or renews a Lease.
+ */
+export async function askUnlessDead<T>(
+    kube: Kube,
+    member: Pick<Member, "id" | "name" | "peerHosts">,
+    ask: () => Promise<T | "silent">,
+    beats: () => Promise<Heartbeats>,
+): Promise<T | "silent"> {
+    const { id } = member;
+    const silent = unanswered.get(kube) ?? new Map<bigint, "asking" | "idle">();
+    unanswered.set(kube, silent);
+    const hasStopped = async (): Promise<boolean> => heartbeatAge(member, await beats()) >= DEAD_AFTER;
+    const inBackground = (answer: Promise<T | "silent">): void => {
+        silent.set(id, "asking");
+        answer.then(
+            (witness) => (witness === "silent" && silent.has(id) ? silent.set(id, "idle") : silent.delete(id)),
+            () => silent.delete(id),
+        );
+    };
+    if (silent.has(id) && (await hasStopped())) {
+        if (silent.get(id) === "idle") inBackground(ask());
+        return "silent";
+    }
+    silent.delete(id);
+    const answer = ask();
+    const late = new Error("no response yet");
+    try {
+        return await before(Deadline.after(FIRST_WAIT), answer, () => late);
+    } catch (error) {
+        if (error !== late || !(await hasStopped())) return answer;
+        inBackground(answer);
+        return "silent";
+    }
+}

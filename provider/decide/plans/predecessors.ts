@@ -1,0 +1,153 @@
+import { shareAddress } from "../../model/addresses";
+import { type ClusterFacts, memberIdIn } from "../../model/cluster";
+import type { OperationRecord } from "../../model/host";
+import type { NodeKind } from "../../model/inputs";
+import {
+    type DepartingNode,
+    keyIn,
+    type Lifecycle,
+    type ListedHost,
+    removeUnreachableCommand,
+} from "../../model/intent";
+import { partsOf } from "../../model/owner";
+import { hasHeartbeat } from "../state/alive";
+import { tracesOf } from "../state/dead";
+import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
+
+/** A node that is about to join, and what the current program asks for. */
+export interface Succession {
+    readonly kind: NodeKind;
+    readonly owner: string;
+    readonly lifecycle: Lifecycle;
+    /** Its `onUnreachable` permits removals. */
+    readonly isPermitted: boolean;
+    readonly component?: {
+        readonly prefix: string;
+        readonly hosts: readonly ListedHost[];
+        readonly isPermitted: boolean;
+    };
+    /** Stored nodes that the engine replaces in this run. */
+    readonly replaced: readonly Predecessor[];
+    /** The joining machine's addresses, and hosts that the program is known to keep. */
+    readonly kept: readonly string[];
+    /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
+    readonly named: readonly string[];
+    /** Interrupted operations, from the lock. */
+    readonly records: readonly OperationRecord[];
+}
+
+export interface Predecessor {
+    readonly node: DepartingNode;
+    /** The user permits removing it without its host. */
+    readonly isPermitted: boolean;
+}
+
+/** Nodes that the program has given up and that appear to be down (safety.md 25). Their removal still has to prove them dead. */
+export function predecessorsOf(succession: Succession, cluster: ClusterFacts): Predecessor[] {
+    const { kind, replaced, kept, component, records } = succession;
+    const isStored = ({ memberId, token }: DepartingNode): boolean =>
+        replaced.some(({ node }) => (kind === "worker" ? node.token === token : node.memberId === memberId));
+    const recorded = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
+    const wanted = [...kept, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
+    const inferred = recorded
+        .filter((node) => !isStored(node) && isDown(node, cluster))
+        .flatMap((node) => infer(node, succession) ?? []);
+    return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
+        ({ node }) => !shareAddress(addressesOf(node), wanted),
+    );
+}
+
+function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
+    const { node, member } = tracesOf(identity, cluster);
+    if (identity.memberId !== undefined) return member?.health !== "healthy";
+    return node === undefined || !hasHeartbeat(node, cluster);
+}
+
+function infer(recorded: RecordedNode, succession: Succession): Predecessor | undefined {
+    const { owner, lifecycle, component, named } = succession;
+    // If its own options were never recorded, the successor's are the best evidence of what it inherited.
+    const node = { ...recorded, owner: recorded.owner || owner, lifecycle: recorded.lifecycle ?? lifecycle };
+    if (partsOf(node.owner).stack !== partsOf(owner).stack) return undefined;
+    if (shareAddress(addressesOf(node), named)) return { node, isPermitted: true };
+    if (recorded.owner === owner) return { node, isPermitted: succession.isPermitted };
+    return isDropped(recorded, succession) ? { node, isPermitted: component?.isPermitted === true } : undefined;
+}
+
+function isDropped(node: RecordedNode, { kind, component }: Succession): boolean {
+    const key = component && keyIn(component.prefix, node);
+    if (component === undefined || key === undefined) return false;
+    // An address that is not known may be this very controller's.
+    if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
+    const listed = component.hosts.find((one) => one.key === key);
+    return listed === undefined || (node.isProgramHost && listed.hasOverrides !== true);
+}
+
+function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {
+    return [host, peerAddress];
+}
+
+/** The resource option that forbids removing the node. */
+export function guardOf({ lifecycle }: DepartingNode): "protect" | "retainOnDelete" | undefined {
+    return (["protect", "retainOnDelete"] as const).find((option) => lifecycle?.[option] === true);
+}
+
+/**
+ * True if the join cannot leave it to the engine's delete. etcd accepts no new member while a voter is down; a dead worker is in the way
+ * only if it holds the name.
+ */
+export function blocksJoin(
+    identity: DepartingNode,
+    nodeName: string,
+    cluster: ClusterFacts,
+    records: readonly OperationRecord[],
+): boolean {
+    const { node, member } = tracesOf(identity, cluster);
+    const id = memberIdIn(identity.memberId);
+    if (id === undefined) return node?.name === nodeName;
+    const isHalfRemoved = records.some(({ removing }) => removing === identity.memberId);
+    return member !== undefined || isHalfRemoved;
+}
+
+/** The cluster as it will be once these nodes are removed. */
+export function withoutNodes(cluster: ClusterFacts, departing: readonly DepartingNode[]): ClusterFacts {
+    const ids = departing.flatMap(({ memberId }) => memberIdIn(memberId) ?? []);
+    const nodes = departing.map((node) => tracesOf(node, cluster).node);
+    const objects = cluster.etcdMembers.filter(({ memberId }) => ids.some((id) => id === memberId));
+    const peers = departing.flatMap(addressesOf);
+    return {
+        ...cluster,
+        members: cluster.members.filter(({ id }) => !ids.includes(id)),
+        nodes: cluster.nodes.filter((node) => !nodes.includes(node)),
+        etcdMembers: cluster.etcdMembers.filter((object) => !objects.includes(object)),
+        controlNodes: cluster.controlNodes.filter(
+            ({ name, addresses }) => !objects.some((object) => object.name === name) && !shareAddress(addresses, peers),
+        ),
+    };
+}
+
+/** What lets a join proceed that unhealthy controllers block; undefined if none of them belongs to this stack. */
+export function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts): string | undefined {
+    const unhealthy = cluster.members
+        .filter(({ health }) => health !== "healthy")
+        .flatMap(({ peerHosts }) => peerHosts);
+    const nodes = predecessorsOf({ ...succession, named: unhealthy }, cluster)
+        .map(({ node }) => node)
+        .filter((node) => tracesOf(node, cluster).member !== undefined);
+    const [guarded] = nodes.flatMap((node) => {
+        const guard = guardOf(node);
+        return guard === undefined ? [] : [{ guard, host: node.host }];
+    });
+    if (guarded !== undefined) {
+        return (
+            `${guarded.host} is not removed because its resource has the option ${guarded.guard}. To replace it, restore its address ` +
+            `in the program, drop the option and run \`${removeUnreachableCommand([guarded.host])}\`; then repeat this change.`
+        );
+    }
+    return nodes.length === 0 ? undefined : permissionAdvice(nodes, succession);
+}
+
+export function permissionAdvice(nodes: readonly DepartingNode[], { named }: Pick<Succession, "named">): string {
+    const hosts = nodes.map(({ host }) => host);
+    const command = removeUnreachableCommand([...named, ...hosts]);
+    return `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, run \`${command}\`.`;
+}

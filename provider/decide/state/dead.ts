@@ -1,0 +1,44 @@
+import { shareAddress } from "../../model/addresses";
+import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import { DEAD_AFTER, heartbeatAge } from "../../model/heartbeats";
+import { nodeNamed } from "../../model/named";
+import { type Life, lifeOf, type Traces } from "./alive";
+import type { Exempt } from "./cluster-health";
+
+/** What identifies a node without asking its host. */
+export interface NodeIdentity {
+    readonly nodeName?: string | undefined;
+    readonly machineId?: string | undefined;
+    /** Hexadecimal. */
+    readonly memberId?: string | undefined;
+}
+
+/** Its Node and its etcd member. A Node of the same name on another machine is not its own. */
+export function tracesOf({ nodeName, machineId, memberId }: NodeIdentity, cluster: ClusterFacts): Traces {
+    const node = nodeNamed(cluster.nodes, nodeName);
+    return {
+        node: ["", machineId].includes(node?.machineId) ? node : undefined,
+        member: cluster.members.find(({ id }) => memberIdToHex(id) === memberId),
+    };
+}
+
+/** The cluster's verdict: dead means no healthy etcd member, and no heartbeat of kubelet or k0s for a minute (safety.md 25). */
+export function livenessOf(identity: NodeIdentity, cluster: ClusterFacts): Life {
+    const traces = tracesOf(identity, cluster);
+    const life = lifeOf(traces, cluster);
+    const { member } = traces;
+    if (life.life !== "dead" || member === undefined || heartbeatAge(member, cluster) >= DEAD_AFTER) return life;
+    return { life: "undecided", why: `controller ${member.name} renewed its Lease within the last minute` };
+}
+
+/** Other broken nodes do not block the repair of a dead one. The quorum rules still apply (safety.md 8). */
+export function exemptForRepair(exempt: Exempt, { members, nodes }: ClusterFacts): Exempt {
+    const broken = members.filter(({ name, health }) => name !== "" && health !== "healthy");
+    const healthy = members.filter(({ health }) => health === "healthy").flatMap(({ peerHosts }) => peerHosts);
+    const notReady = nodes.filter(({ ready, addresses }) => !ready && !shareAddress(addresses, healthy));
+    return {
+        ...exempt,
+        nodeNames: [...exempt.nodeNames, ...notReady.map(({ name }) => name)],
+        memberIds: [...exempt.memberIds, ...broken.map(({ id }) => id)],
+    };
+}

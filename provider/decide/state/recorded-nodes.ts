@@ -1,0 +1,80 @@
+import { shareAddress } from "../../model/addresses";
+import { type Bag, bagOf } from "../../model/bag";
+import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
+import type { OperationRecord } from "../../model/host";
+import { type DepartingNode, lifecycleIn } from "../../model/intent";
+import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
+
+/**
+ * On an EtcdMember: `owner`, `host`, `memberId` and `lifecycle` of its resource, as JSON. Pulumi shows the state of a resource that left
+ * the program only to its delete, which runs after the successor's create.
+ */
+export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
+
+/** A node as the cluster records it. `owner` is "" for a controller that has neither a Node nor a record. */
+export interface RecordedNode extends DepartingNode {
+    /** True if `host` is spelled as the program had it; otherwise it is the node's address inside the cluster. */
+    readonly isProgramHost: boolean;
+}
+
+/** `records`: interrupted operations, which still identify a controller whose EtcdMember is already deleted. */
+export function recordedControllers(cluster: ClusterFacts, records: readonly OperationRecord[]): RecordedNode[] {
+    const present = cluster.etcdMembers.flatMap((object) => controllerOf(object, cluster) ?? []);
+    const halfRemoved = records
+        .filter(({ kind, removing }) => kind === "remove" && removing !== undefined)
+        .filter(({ removing }) => !present.some(({ memberId }) => memberId === removing))
+        .map(({ owner, target, nodeName = "", removing }): RecordedNode => {
+            const node = cluster.nodes.find((one) => one.name === nodeName && ownerOf(one) === owner);
+            return {
+                ...(node && identityOf(node)),
+                owner,
+                nodeName,
+                host: target,
+                memberId: removing,
+                isProgramHost: true,
+            };
+        });
+    return [...present, ...halfRemoved];
+}
+
+export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
+    const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    return nodes.flatMap((node) => {
+        const [owner, [host]] = [ownerOf(node), node.addresses];
+        if (owner === undefined || host === undefined || shareAddress(node.addresses, peers)) return [];
+        return [{ ...identityOf(node), owner, host, isProgramHost: false }];
+    });
+}
+
+function controllerOf(object: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
+    const { name, peerAddress } = object;
+    if (object.memberId === undefined || peerAddress === undefined) return undefined;
+    const memberId = memberIdToHex(object.memberId);
+    const { owner, host, lifecycle } = recordOn(object, memberId);
+    const node =
+        nodes.find(({ addresses }) => shareAddress(addresses, [peerAddress])) ?? nodes.find((one) => one.name === name);
+    const identity = { nodeName: name, ...(node && identityOf(node)), peerAddress, memberId };
+    if (typeof owner === "string" && typeof host === "string") {
+        return { ...identity, owner, host, lifecycle: lifecycleIn(lifecycle), isProgramHost: true };
+    }
+    const marked = node === undefined ? "" : ownerOf(node);
+    return marked === undefined ? undefined : { ...identity, owner: marked, host: peerAddress, isProgramHost: false };
+}
+
+/** k0s reuses the object when its host joins again, so a record counts only for the member that it names. */
+function recordOn({ annotations }: EtcdMemberObject, memberId: string): Bag {
+    try {
+        const record = bagOf(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));
+        return record["memberId"] === memberId ? record : {};
+    } catch {
+        return {};
+    }
+}
+
+function ownerOf({ annotations }: NodeObject): string | undefined {
+    return annotations[OWNER_ANNOTATION];
+}
+
+function identityOf({ name, machineId, addresses, annotations }: NodeObject): Omit<DepartingNode, "owner" | "host"> {
+    return { nodeName: name, machineId, peerAddress: addresses[0], token: annotations[TOKEN_ANNOTATION] };
+}

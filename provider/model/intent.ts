@@ -1,0 +1,80 @@
+import { shareAddress } from "./addresses";
+import { type Bag, bagOf } from "./bag";
+
+/**
+ * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which is stored with the
+ * inputs. Absent for a plain resource without these options, and in state written by 0.2.0 or earlier.
+ */
+export interface Lifecycle {
+    /** Owner prefix of the children of its component; a child's owner is this prefix followed by its key. */
+    readonly component?: string;
+    readonly protect?: true;
+    readonly retainOnDelete?: true;
+}
+
+/** One entry of a component's `hosts`. */
+export interface ListedHost {
+    readonly key: string;
+    /** Absent if the address is not known. */
+    readonly host?: string;
+    /** It has options or an `onUnreachable` of its own, so siblings cannot decide for it. */
+    readonly hasOverrides?: true;
+}
+
+/** What a component asks for now. The SDK sends it with each child as the property `intent`; `check` consumes it, and it is never stored. */
+export interface ComponentIntent {
+    /** `ListedHost[]` as JSON: one string keeps the requests of a large pool small. */
+    readonly hosts: string;
+    /** The component's own removal settings, without per-host overrides. */
+    readonly settings: Bag;
+    /** True if all new controllers join before the first old one leaves. */
+    readonly joinsFirst?: boolean;
+}
+
+/** A node that the program no longer has, identified by its state or by what the cluster records about it. */
+export interface DepartingNode {
+    readonly owner: string;
+    readonly host: string;
+    readonly nodeName: string;
+    readonly peerAddress?: string | undefined;
+    /** Hexadecimal. */
+    readonly memberId?: string | undefined;
+    readonly machineId?: string | undefined;
+    readonly token?: string | undefined;
+    readonly lifecycle?: Lifecycle | undefined;
+}
+
+export function lifecycleIn(value: unknown): Lifecycle {
+    const { component, protect, retainOnDelete } = bagOf(value);
+    return {
+        ...(typeof component === "string" && { component }),
+        ...(protect === true && { protect }),
+        ...(retainOnDelete === true && { retainOnDelete }),
+    };
+}
+
+/**
+ * The node's key in that component; undefined if it is not provably a child. Without a recorded component only the name can tell, and
+ * `worker-gpu-a` could belong to `worker` or to `worker-gpu`: a key with a hyphen counts only if it is the node's address.
+ */
+export function keyIn(
+    component: string,
+    { owner, host, lifecycle }: Pick<DepartingNode, "owner" | "host" | "lifecycle">,
+): string | undefined {
+    if (!owner.startsWith(component)) return undefined;
+    const key = owner.slice(component.length);
+    if (lifecycle?.component !== undefined) return lifecycle.component === component ? key : undefined;
+    return !key.includes("-") || shareAddress([key], [host]) ? key : undefined;
+}
+
+export const REMOVE_UNREACHABLE = "PULUMI_MKE_REMOVE_UNREACHABLE";
+
+/** The command that permits removing exactly these hosts, for one run. */
+export function removeUnreachableCommand(hosts: readonly string[]): string {
+    return `${REMOVE_UNREACHABLE}=${shellWord([...new Set(hosts)].join(","))} pulumi up`;
+}
+
+/** Quotes text for a command that is printed for the user to run. */
+export function shellWord(text: string): string {
+    return /^[\w.,:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}

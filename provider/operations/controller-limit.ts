@@ -1,0 +1,59 @@
+import { openHost } from "../adapters/ssh/pool";
+import { Deadline } from "../basics/deadline";
+import { MkeError, RefusedError } from "../basics/errors";
+import { addressesOf, shareAddress } from "../model/addresses";
+import type { ClusterFacts, Member } from "../model/cluster";
+import { glanceSeconds, probePaths, type Session } from "./session";
+
+/**
+ * Fails before the first join if `cluster.maxControllers` would stop this run halfway. `undone`: a member of an interrupted join, which
+ * is removed first.
+ */
+export async function requireRoomForAll(
+    session: Session,
+    cluster: ClusterFacts,
+    undone: Member | undefined,
+): Promise<void> {
+    const { inputs } = session;
+    if (inputs.role === "worker") return;
+    const { maxControllers } = inputs.cluster;
+    const members = cluster.members.filter(({ id }) => id !== undone?.id);
+    const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    const others = plannedHosts(session).filter((host) => !shareAddress([host], [inputs.host, ...peers]));
+    if (members.length + 1 + others.length <= maxControllers) return;
+    const joining = await Promise.all(others.map((host) => hasYetToJoin(session, host, peers)));
+    const peak = members.length + 1 + joining.filter(Boolean).length;
+    if (peak <= maxControllers) return;
+    throw new RefusedError({
+        stage: "deciding",
+        host: inputs.host,
+        what: `there would be ${peak} controllers, more than cluster.maxControllers (${maxControllers})`,
+        advice:
+            "Nothing was changed. All new controllers join before the first old one leaves: " +
+            `set \`cluster.maxControllers\` to ${peak}, or change fewer hosts at a time.`,
+        topic: "quorum",
+    });
+}
+
+function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] {
+    const component = program.componentOf(inputs.owner);
+    if (component !== undefined) return component.joinsFirst ? component.hosts.flatMap(({ host }) => host ?? []) : [];
+    const replacements = program.replacementsBeside(inputs, cluster.helperFacts.clusterId);
+    return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
+}
+
+/** A program may list a member under a DNS name or a public address. A host that cannot be probed is not counted. */
+async function hasYetToJoin({ inputs }: Session, host: string, peers: readonly string[]): Promise<boolean> {
+    const { hostKey: _, ...own } = inputs.connection;
+    const connection = inputs.cluster.controllers.find((one) => one.host === host)?.connection ?? own;
+    try {
+        const facts = await openHost(host, connection).probe(
+            probePaths(inputs),
+            Deadline.afterSeconds(glanceSeconds(inputs)),
+        );
+        return !shareAddress(addressesOf(facts), peers);
+    } catch (error) {
+        if (error instanceof MkeError) return false;
+        throw error;
+    }
+}

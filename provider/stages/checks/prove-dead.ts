@@ -1,0 +1,39 @@
+import { PORTS } from "../../adapters/k0s/paths";
+import { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { livenessOf, type NodeIdentity, tracesOf } from "../../decide/state/dead";
+import type { ClusterFacts } from "../../model/cluster";
+import type { Operation } from "../operation";
+
+/** Milliseconds; outlasts one retransmitted SYN between etcd peers. */
+const PEER_TIMEOUT = 1500;
+
+/** Fails unless the node has no heartbeat and a surviving controller cannot connect to its etcd peer port (safety.md 25). */
+export async function proveDead(
+    { cluster: { helper }, inputs }: Pick<Operation, "cluster" | "inputs">,
+    identity: NodeIdentity,
+    facts: ClusterFacts,
+): Promise<void> {
+    requireDead({ inputs }, identity, facts);
+    const peers = tracesOf(identity, facts).member?.peerHosts ?? [];
+    const ports = await Promise.all(
+        peers.map((peer) => helper.reach(peer, PORTS.etcdPeer, Deadline.after(PEER_TIMEOUT))),
+    );
+    if (ports.includes("open")) throw notDead(inputs.host, `${helper.address} can still connect to its etcd peer port`);
+}
+
+/** The part of the proof that needs no waiting: it is repeated immediately before the member is removed. */
+export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: NodeIdentity, facts: ClusterFacts): void {
+    const { life, why } = livenessOf(identity, facts);
+    if (life !== "dead") throw notDead(inputs.host, why);
+}
+
+function notDead(host: string, what: string): RefusedError {
+    return new RefusedError({
+        stage: "proving that the predecessor is dead",
+        host,
+        what,
+        advice: "Its etcd member was not removed. Repair the machine or power it off, then run `pulumi up` again.",
+        topic: "living-node",
+    });
+}

@@ -1,0 +1,25 @@
+import { RESOURCE_ANNOTATION } from "../../decide/state/recorded-nodes";
+import { memberIdIn } from "../../model/cluster";
+import type { Lifecycle } from "../../model/intent";
+import type { Operation } from "../operation";
+
+/**
+ * Records on a controller's EtcdMember which component it belongs to and which options guard it, for a successor that cannot see its
+ * state (safety.md 25). A plain resource without such options needs no record.
+ */
+export async function recordResource(
+    { cluster, clusterFacts, held, inputs: { owner, host } }: Operation,
+    memberId: string | undefined,
+    lifecycle: Lifecycle,
+): Promise<void> {
+    const id = memberIdIn(memberId);
+    if (id === undefined) return;
+    const known = clusterFacts.etcdMembers.find((one) => one.memberId === id);
+    const before = known?.annotations[RESOURCE_ANNOTATION];
+    const record = JSON.stringify({ owner, host, memberId, lifecycle });
+    if (before === record || (before === undefined && Object.keys(lifecycle).length === 0)) return;
+    const object = known ?? (await cluster.kube.etcdMembers()).find((one) => one.memberId === id);
+    if (object === undefined) return;
+    await held.prove();
+    await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations: { [RESOURCE_ANNOTATION]: record } });
+}

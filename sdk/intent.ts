@@ -1,0 +1,69 @@
+import type * as pulumi from "@pulumi/pulumi";
+import { defined } from "../provider/basics/defined";
+import { lifecycleIn, type ListedHost } from "../provider/model/intent";
+import type { MkeControllerNodeArgs } from "./args";
+import type { Place } from "./components/hosts";
+import { ownerIn } from "./owner";
+import { sdk } from "./program-sdk";
+
+type Settings = Pick<MkeControllerNodeArgs, "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight">;
+
+interface Declaration {
+    readonly name: string;
+    readonly places: readonly Place<Settings>[];
+    readonly settings: Settings;
+    readonly opts: pulumi.ComponentResourceOptions | undefined;
+    /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
+    readonly sharesAddresses?: boolean;
+    readonly joinsFirst?: boolean;
+}
+
+interface Declared {
+    readonly component: string;
+    readonly children: ReadonlySet<string>;
+    readonly retainOnDelete: boolean | undefined;
+    readonly intent: pulumi.Inputs;
+}
+
+const components = new WeakMap<pulumi.Resource, Declared>();
+
+/** Call before creating the children: they carry the component's host list and removal settings to the provider. */
+export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
+    const { name, places, opts, joinsFirst } = declaration;
+    const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
+    components.set(component, {
+        component: ownerIn(`${name}-`, component),
+        children: new Set(places.map((place) => place.name)),
+        retainOnDelete: opts?.retainOnDelete,
+        intent: {
+            hosts: hostList(declaration),
+            settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight }),
+            ...defined({ joinsFirst }),
+        },
+    });
+}
+
+function hostList({ places, sharesAddresses }: Declaration): pulumi.Input<string> {
+    const hosts = places.map(({ host }) => host);
+    const encode = (known: readonly unknown[]): string =>
+        JSON.stringify(places.map((place, index) => listed(place, known[index])));
+    return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
+}
+
+function listed({ key, onUnreachable, opts = {} }: Place<Settings>, host: unknown): ListedHost {
+    const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
+    return { key, ...(typeof host === "string" && { host }), ...(overrides.some(Boolean) && { hasOverrides: true }) };
+}
+
+/** The properties `lifecycle` and `intent` of a node; see `provider/model/intent.ts`. */
+export function intentProperties(name: string, opts: pulumi.CustomResourceOptions = {}): pulumi.Inputs {
+    const parent = opts.parent && components.get(opts.parent);
+    const own = parent?.children.has(name) === true ? parent : undefined;
+    const lifecycle = lifecycleIn({
+        component: own?.component,
+        // The SDK keeps the inherited value in a field that its types do not show.
+        protect: opts.protect ?? (opts.parent as { readonly __protect?: boolean } | undefined)?.__protect,
+        retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
+    });
+    return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), ...defined({ intent: own?.intent }) };
+}
