@@ -26,9 +26,11 @@ describeEngine(
             assert.deepEqual((await up("new", ["a", "b"])).changes, { same: 2, replace: 4 });
             assert.deepEqual(voters, [3, 4, 3, 2]);
 
-            await assert.rejects(up("new", ["a"]), /fewer than cluster\.minControllers \(2\)/);
+            await assert.rejects(
+                up("new", ["a"], { cluster: { minControllers: 2 } }),
+                /fewer than cluster\.minControllers \(2\)/,
+            );
             assert.equal(sim.members().length, 2);
-            await up("new", ["a", "b"], { onDestroy: "reset" });
             await up("new", ["a"], { onDestroy: "reset" });
             assert.equal(sim.members().length, 1);
             sim.assertInvariants();

@@ -28,9 +28,18 @@ async function story(scene: Scene, engine: Engine): Promise<void> {
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2", "c3"], workers })}`);
 
     show.step(
+        'the machine of c3 dies; c3 gets the address of machine c4 and onUnreachable: "remove-from-cluster"; pulumi up',
+    );
+    await scene.powerOff("c3");
+    await changingMembers(scene, () =>
+        engine.up(scene.program({ controllers: ["c1", "c2", "c3"], workers, moved: { c3: "c4" } })),
+    );
+    show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2", "c4"], workers })}`);
+
+    show.step(
         "somebody stops k0s on c2, and c3 is deleted from the program; pulumi up: refused, for etcd would lose its quorum",
     );
-    scene.runApplication("shop", "c3");
+    scene.runApplication("shop", "c4");
     scene.stopK0s("c2");
     await changingNothing(scene, () => refused(engine, () => engine.up(withoutC3)));
     await inState(engine, ["c1", "c2", "c3"]);
@@ -102,7 +111,7 @@ async function run(signal: AbortSignal): Promise<void> {
     try {
         const engine = await Engine.start(pulumi, { name: "demo", signal, show: (text) => show.pulumi(text) });
         try {
-            show.line(`Five simulated machines, one cluster, and Pulumi ${engine.version} (${pulumi})`);
+            show.line(`Six simulated machines, one cluster, and Pulumi ${engine.version} (${pulumi})`);
             await story(scene, engine);
         } finally {
             await engine.close();

@@ -3,6 +3,7 @@ import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES, type Simulation, type SimHost, startSimulation } from "../sim";
 import { keptBackups } from "./kept-backups";
 import { pictureOf } from "./picture";
+import { failFast } from "../sim/fail-fast";
 
 /** What a step should have come to, by names. */
 export interface Expected {
@@ -25,18 +26,26 @@ const ADDRESSES = {
     c1: "10.77.0.11",
     c2: "10.77.0.12",
     c3: "10.77.0.13",
+    c4: "10.77.0.14",
     w1: "10.77.0.21",
     w2: "10.77.0.22",
 };
 /** Where kubelets reach the API, whichever controllers there are. */
 const BALANCER = "10.77.0.1";
-const CONTROLLERS = ["c1", "c2", "c3"] as const;
+const CONTROLLERS = ["c1", "c2", "c3", "c4"] as const;
 /** In simulated seconds: a fresh Node wobbles for 5 to 8 s after its first minute. */
 const SETTLING = 90;
 
 type Name = keyof typeof ADDRESSES;
 
-/** Five simulated machines, of which the first is the only controller of a cluster, and programs about them. */
+interface Wanted {
+    readonly controllers: readonly Name[];
+    readonly workers: readonly Name[];
+    /** Controllers whose machine died, each with its new machine. */
+    readonly moved?: Partial<Record<Name, Name>>;
+}
+
+/** Six simulated machines, of which the first is the only controller of a cluster, and programs about them. */
 export class Scene {
     /** Files of each machine as it was delivered. */
     private readonly delivered: ReadonlyMap<string, readonly string[]>;
@@ -50,6 +59,7 @@ export class Scene {
         for (const [name, address] of Object.entries(ADDRESSES)) {
             sim.host(name, { address, ...(name === "c1" && { k0s: "v1.36.3+k0s.2" }) });
         }
+        failFast(sim);
         const scene = new Scene(sim);
         sim.bootstrapController("c1", { spec: { api: { externalAddress: BALANCER } } });
         sim.balancer(BALANCER, CONTROLLERS);
@@ -57,13 +67,14 @@ export class Scene {
     }
 
     /** A program as a user writes it. The others depend on c1, which so is adopted first and, as the last controller, goes last. */
-    program({ controllers, workers }: { controllers: readonly Name[]; workers: readonly Name[] }): PulumiFn {
+    program({ controllers, workers, moved = {} }: Wanted): PulumiFn {
         return () => {
             const cluster = { controllers: CONTROLLERS.map((name) => this.login(name)) };
             const first = new MkeControllerNode("c1", { cluster, ...this.login("c1"), onLastController: "reset" });
             const options = { dependsOn: first };
             for (const name of controllers.filter((other) => other !== "c1")) {
-                new MkeControllerNode(name, { cluster, ...this.login(name) }, options);
+                const onUnreachable = name in moved ? "remove-from-cluster" : "fail";
+                new MkeControllerNode(name, { cluster, ...this.login(moved[name] ?? name), onUnreachable }, options);
             }
             for (const name of workers) {
                 new MkeWorkerNode(name, { cluster, ...this.login(name), labels: { zone: "a" } }, options);
@@ -75,6 +86,12 @@ export class Scene {
     /** Somebody logs in and stops k0s. */
     stopK0s(name: Name): void {
         this.sim.find(name).stopService();
+    }
+
+    /** The machine dies, and five minutes pass. */
+    async powerOff(name: Name): Promise<void> {
+        this.sim.find(name).powerOff();
+        await this.sim.pass(300);
     }
 
     runApplication(name: string, node: Name): void {
@@ -109,15 +126,15 @@ export class Scene {
         same("Nodes", this.objects(RESOURCES.nodes), nodes);
         const readyNodes = `Nodes ${nodes.join(" ")} Ready`;
         await this.sim.until(readyNodes, () => isSame(this.readyNodes(), nodes), SETTLING);
-        const clean = this.sim.hosts.filter(({ name }) => !nodes.includes(name));
+        const clean = this.sim.hosts.filter(({ name, powered }) => powered && !nodes.includes(name));
         this.assertClean(clean);
         const machines = clean.length === 0 ? "" : `; ${namesOf(clean).join(" ")} clean`;
         return `etcd voters ${expected.controllers.join(" ")}; ${readyNodes}${machines}`;
     }
 
-    /** Fails unless every machine is as it was delivered, but for the backups that outlive the cluster on its last controller. */
+    /** Fails unless every running machine is as it was delivered, but for the backups that outlive the cluster on its last controller. */
     verifyEnd(): string {
-        const { hosts } = this.sim;
+        const hosts = this.sim.hosts.filter(({ powered }) => powered);
         this.assertClean(hosts);
         const { backups } = this.look(this.sim.find("c1"));
         same("the cluster's last backup on c1", backups.filter(isLast), ["c1-before-remove"]);
@@ -129,7 +146,7 @@ export class Scene {
     }
 
     private login(name: Name) {
-        return { host: ADDRESSES[name], connection: this.sim.connectionArgs(name) };
+        return { host: ADDRESSES[name], connection: { ...this.sim.connectionArgs(name), dialErrorLimit: 1 } };
     }
 
     private objects(kind: (typeof RESOURCES)[keyof typeof RESOURCES]): string[] {

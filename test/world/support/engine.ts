@@ -96,6 +96,11 @@ export class Engine {
         return lastChanges(this.folder, this.stack.name);
     }
 
+    /** `pulumi destroy --run-program`. */
+    async destroyWith(program: PulumiFn): Promise<void> {
+        await this.running(program, () => this.stack.destroy({ ...this.watched(), runProgram: true }));
+    }
+
     async destroy(options: Pick<DestroyOptions, "parallel"> = {}): Promise<void> {
         await this.stack.destroy({ ...this.watched(), ...options });
     }

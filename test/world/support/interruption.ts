@@ -119,7 +119,8 @@ export class World {
             leases: namesOf(store.list(RESOURCES.leases)),
             hosts: Object.fromEntries(sim.hosts.map((host) => [host.name, hostOf(host)])),
         };
-        return JSON.parse(JSON.stringify(found).replaceAll(NETWORK, "10.77.0.")) as object;
+        const text = JSON.stringify(found).replaceAll(NETWORK, "10.77.0.");
+        return JSON.parse(text.replaceAll(/(?<=memberId\\":\\")[0-9a-f]+/g, "ID")) as object;
     }
 
     private login(name: string): Bag {

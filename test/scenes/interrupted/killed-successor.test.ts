@@ -1,0 +1,83 @@
+import type { Bag } from "../../../provider/model/bag";
+import { nodeProvider } from "../../../provider/node-provider";
+import { Run } from "../../../provider/run/run";
+import { failFast } from "../../world/sim/fail-fast";
+import { created } from "../../world/sim/program-of";
+import type { Moment, World } from "../../world/support/interruption";
+import { replaceNode } from "../../world/support/replacement";
+import { describeKilled, type Operation } from "./killing";
+
+const PERMITTED = { onUnreachable: "remove-from-cluster" };
+const COMPONENT = "organization/project/stack/mke:index:ControlPlane::controller-";
+
+function program(world: World, name: string, machine: string): Bag {
+    const connection = { ...world.sim.connectionArgs(name), dialErrorLimit: 0 };
+    const controllers = ["c1", "c2"].map((one) => world.sim.find(one).address);
+    return world.inputs(name, {
+        ...PERMITTED,
+        connection,
+        host: world.sim.find(machine).address,
+        cluster: { controllers, connection },
+    });
+}
+
+/** The third child of a control plane, whose key is the name of its machine. */
+function child(world: World, machine: string): Bag {
+    const hosts = ["c1", "c2", machine].map((key) => ({ key, host: world.sim.find(key).address }));
+    return {
+        ...program(world, "c3", machine),
+        owner: COMPONENT + machine,
+        lifecycle: { component: COMPONENT },
+        intent: { hosts: JSON.stringify(hosts), settings: PERMITTED },
+    };
+}
+
+/** The node dies, and so does w1. The machine `c4` has the node's host name. */
+function afterOutage(node: string, before: (world: World) => Bag): Pick<Operation, "settled" | "node" | "prepare"> {
+    return {
+        node,
+        settled: ["c2", "c3", "w1"],
+        prepare: async (world) => {
+            const { sim } = world;
+            failFast(sim);
+            sim.host("c4", { address: sim.find("c1").address.replace(/\d+$/, "99"), hostName: node });
+            const state = await created(
+                nodeProvider(node === "w1" ? "worker" : "controller", new Run()),
+                before(world),
+            );
+            for (const name of new Set([node, "w1"])) sim.find(name).powerOff();
+            await sim.pass(300);
+            return state;
+        },
+    };
+}
+
+const OPERATIONS: readonly Operation[] = [
+    ...["c3", "w1"].map((node): Operation => ({
+        title: `replacing dead ${node} on a new address`,
+        ...afterOutage(node, (world) => program(world, node, node)),
+        run: (world, old) => replaceNode(old, program(world, node, "c4")),
+    })),
+    {
+        title: "swapping dead c3 in a host list",
+        ...afterOutage("c3", (world) => child(world, "c3")),
+        run: async (world, { id, outs }) => {
+            const provider = nodeProvider("controller", new Run());
+            await created(provider, child(world, "c4"));
+            await provider.delete(id, outs);
+        },
+    },
+];
+
+/** The predecessor's removal, the start of the join, and the final delete. The join itself is killed in killed.test.ts. */
+function outsideJoin(moments: readonly Moment[]): Moment[] {
+    const onSuccessor = ({ what }: Moment): boolean => what.startsWith("program c4 ");
+    const [first, last] = [moments.findIndex(onSuccessor), moments.findLastIndex(onSuccessor)];
+    return moments.filter((_, index) => index <= first || index >= last);
+}
+
+describeKilled("a successor that is killed as it removes the dead member", OPERATIONS.slice(-1), (moments) =>
+    moments.filter(({ what }) => what.startsWith("etcd-write")),
+);
+
+describeKilled("a successor that is killed at any change around its join @long", OPERATIONS, outsideJoin);
