@@ -61,6 +61,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     return {
         async check(olds, news) {
             const { inputs, failures } = load.check().check(kind, news);
+            run.program.checked(olds, news, inputs);
             return { inputs, failures: [...failures, ...versionFailures(olds, inputs)] };
         },
 
@@ -73,6 +74,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             }
             const result = load.diff().diff(olds, news);
             requireInstallableSuccessor(olds, news, result);
+            run.program.diffed(load.migrations().migratedOutputs(olds), news, result);
             return result;
         },
 

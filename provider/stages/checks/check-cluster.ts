@@ -16,6 +16,7 @@ import { counted } from "../../basics/text";
 import type { Topic } from "../../model/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
+import { exemptForRepair } from "../../decide/state/dead";
 
 /**
  * Nothing starts on a cluster that is not healthy (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check"). What passes
@@ -106,7 +107,7 @@ async function findProblems(
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
     const { facts, moving } = await look(operation, exempt, watch, deadline);
-    return clusterProblems(facts, moving);
+    return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(moving, facts) : moving);
 }
 
 /** The cluster, and what is not to be judged in it: what this operation moves, and what others do. */
