@@ -1,6 +1,7 @@
 import { ConnectionError } from "../basics/errors";
 import { shellWord } from "../model/intent";
-import { partsOf } from "../model/owner";
+import { kindOf } from "../model/inputs";
+import { urnOf } from "../model/owner";
 import type { NodeOutputs } from "../state/outputs";
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
@@ -10,17 +11,10 @@ export function withStateDeleteAdvice(error: ConnectionError, outs: NodeOutputs)
     const advice = [
         ...(error.details.advice === undefined ? [] : [error.details.advice]),
         "A network outage looks the same as a cluster that no longer exists. If all of its machines are gone for good, delete this " +
-            `node from the state with \`pulumi state delete --yes ${shellWord(urnOf(outs))}\`, or all nodes of the cluster with:`,
+            `node from the state with \`pulumi state delete --yes ${shellWord(urnOf(outs.owner, kindOf(outs.role)))}\`, or all nodes of the cluster with:`,
         `  ${forgetCluster(outs.clusterId ?? "")}`,
     ];
     return new ConnectionError({ ...error.details, advice: advice.join("\n"), retryable: error.retryable });
-}
-
-function urnOf({ owner, role }: NodeOutputs): string {
-    const { stack: path, parents, name } = partsOf(owner);
-    const [, project = "", stack = ""] = path.split("/");
-    const type = `${TYPE_PREFIX}${role === "worker" ? "WorkerNode" : "ControllerNode"}`;
-    return `urn:pulumi:${stack}::${project}::${parents === "" ? "" : `${parents}$`}${type}::${name}`;
 }
 
 /** Dependents come later in the state, so it is walked backwards. Uses Node.js, which every user of this package has. */

@@ -6,7 +6,8 @@ import { removeUnreachableCommand } from "../../model/intent";
 function backOrGone(host: string): string {
     return (
         `Once it answers, run this again. If its machine is gone for good, run \`${removeUnreachableCommand([host])}\`. ` +
-        "The variable takes a comma-separated list of hosts, and works with `pulumi destroy` too."
+        "The variable takes a comma-separated list of hosts, and works with `pulumi destroy` too. " +
+        'To permit this in future, set `onUnreachable: "remove-from-cluster"` on the component or resource.'
     );
 }
 
