@@ -3,7 +3,7 @@ import type { Foresight, HostReport, HostState } from "../provider/inspect/host-
 import type { Inspection } from "../provider/inspect/inspection";
 import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
-import { operationsOf, ownerInWords, STATE_WORDS } from "./text";
+import { faultTolerance, operationsOf, ownerInWords, STATE_WORDS } from "./text";
 
 /** One page that needs nothing else: it may be sent, printed, and read on a phone. */
 export function inspectionAsHtml({ hosts: inOrder, clusters }: Inspection): string {
@@ -13,12 +13,12 @@ export function inspectionAsHtml({ hosts: inOrder, clusters }: Inspection): stri
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Nodes and cluster</title>
+<title>Cluster inspection</title>
 <style>${STYLE}</style>
 </head>
 <body>
 <main>
-<h1>Nodes and cluster</h1>
+<h1>Cluster inspection</h1>
 ${clusters.map((cluster) => ("error" in cluster ? markup`<pre class="wrong">${cluster.error}</pre>` : clusterIn(cluster)))}
 <h2>Hosts</h2>
 <nav>${hosts.map(({ name, state }, i) => markup`<a href="#host-${i}">${name} ${stateIn(state)}</a> `)}</nav>
@@ -35,15 +35,15 @@ const URGENCY: Readonly<Record<HostState, number>> = { refused: 0, unknown: 0, d
 function clusterIn(cluster: ClusterReport): Markup {
     const { id, seenThrough, versions, ghosts, problems, nodes, canLoseController } = cluster;
     return markup`<section class="cluster">
-<figure>${membershipOf(cluster)}<figcaption>Members of etcd</figcaption></figure>
+<figure>${membershipOf(cluster)}<figcaption>etcd members: healthy voters and quorum</figcaption></figure>
 <div>
-<p>Cluster <code>${id}</code>, seen through ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}.
-A controller <strong>${canLoseController ? "could" : "could not"}</strong> be lost now.</p>
+<p>Cluster <code>${id}</code>, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}.</p>
+<p class="${canLoseController ? "" : "wrong"}"><strong>Fault tolerance:</strong> ${faultTolerance(cluster)}.</p>
 ${list(
-    "Ghosts: members that nobody runs",
+    "Ghost members (in etcd, without a running controller)",
     ghosts.map(({ name, id: member, addresses }) => `${name} ${member} at ${addresses.join(", ")}`),
 )}
-${list("What keeps controllers from joining and leaving", problems)}
+${list("Problems that block adding or removing controllers", problems)}
 ${list(
     "Nodes",
     nodes.map(
@@ -73,7 +73,7 @@ function stateIn(state: HostState): Markup {
 function planIn(operation: string, foresight: Foresight): Markup {
     if ("refused" in foresight) {
         const { refused, evidence, advice = "", topic } = foresight;
-        const see = topic === undefined ? "" : `See \`pulumi-mke explain ${topic}\`.`;
+        const see = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;
         return markup`<section><h4>${operation}: refused</h4><p>${prose(refused)}</p>${list("", evidence)}<p>${prose(`${advice} ${see}`)}</p></section>`;
     }
     const { does, steps, notes } = foresight;

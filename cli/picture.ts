@@ -15,7 +15,7 @@ export function membershipOf({ members, ghosts }: ClusterReport): Markup {
     const voters = [...members, ...ghosts].filter(({ role }) => role !== "learner").length;
     const needed = Math.floor(voters / 2) + 1;
     const healthy = members.filter((one) => one.healthy && one.role !== "learner").length;
-    const label = `${healthy} of ${voters} voting members are healthy, ${needed} are needed`;
+    const label = `${healthy} of ${voters} voting members are healthy; quorum is ${needed}`;
     const places = all.map((_, i) => placeOf(i, all.length));
     // Neighbours leave each other room.
     const radius = all.length < 3 ? LARGEST : Math.min(LARGEST, Math.floor(RING * Math.sin(Math.PI / all.length)) - 3);
@@ -23,7 +23,7 @@ export function membershipOf({ members, ghosts }: ClusterReport): Markup {
 ${places.map(({ x, y }) => markup`<line x1="${CENTRE}" y1="${CENTRE}" x2="${x}" y2="${y}"/>`)}
 <circle class="middle" cx="${CENTRE}" cy="${CENTRE}" r="40"/>
 <text x="${CENTRE}" y="${CENTRE - 2}" class="name">${healthy} of ${voters}</text>
-<text x="${CENTRE}" y="${CENTRE + 14}">${needed} needed</text>
+<text x="${CENTRE}" y="${CENTRE + 14}">quorum ${needed}</text>
 ${all.map(({ kind, name, words }, i) => {
     const { x, y } = places[i] ?? { x: CENTRE, y: CENTRE };
     return markup`<g class="${kind}"><circle cx="${x}" cy="${y}" r="${radius}"/><text x="${x}" y="${y - 2}" class="name" style="font-size:${sizeFor(name, radius)}px">${name}</text><text x="${x}" y="${y + 14}">${words}</text></g>
@@ -41,7 +41,7 @@ function seat({ name, addresses, role, healthy }: MemberReport, isGhost: boolean
     const called = name === "" ? (addresses[0] ?? "") : name;
     const short = called.length > LETTERS ? `${called.slice(0, LETTERS - 1)}…` : called;
     if (isGhost) return { kind: "ghost", name: short, words: "ghost" };
-    return { kind: healthy ? "fine" : "ill", name: short, words: healthy ? role : "not healthy" };
+    return { kind: healthy ? "fine" : "ill", name: short, words: healthy ? role : "unhealthy" };
 }
 
 /** Pixels with which a name leaves its circle some room; a letter is up to 0.7 as wide as it is high. */

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defined } from "../provider/basics/defined";
 import { InputError } from "../provider/basics/errors";
+import { singleLine } from "../provider/basics/single-line";
 import { firstLine } from "../provider/basics/text";
 import type { Meant, MeantNode } from "../provider/inspect/meant";
 
@@ -11,7 +12,7 @@ const RUNBOOK = join(__dirname, "..", "..", "docs", "runbook.md");
 export function sectionOn(topic: string): string {
     const sections = readFileSync(RUNBOOK, "utf8").split(/^(?=## )/m);
     const section = sections.find((one) => one.startsWith(`## ${topic}\n`));
-    if (section === undefined) throw new InputError({ stage: "explaining", what: `the runbook has no ${topic}` });
+    if (section === undefined) throw new InputError({ stage: "explain", what: `the runbook has no topic ${topic}` });
     return section;
 }
 
@@ -77,7 +78,7 @@ export function filledIn(section: string, { nodes, workers, controllers, helpers
     const open = [
         {
             word: /\b(NODE|ADDRESS|HOST|MEMBER_ID\w*)\b/,
-            title: "NODE, which --node names",
+            title: "NODE (select with --node)",
             choices: nodes.map(inWords),
         },
         { word: /\bOTHER_CONTROLLER\b/, title: "OTHER_CONTROLLER", choices: further },
@@ -87,8 +88,8 @@ export function filledIn(section: string, { nodes, workers, controllers, helpers
     const lists = open.map(
         ({ title, choices }) => `${title}: ${choices.length === 0 ? "none found" : "one of"}\n${listed(choices)}\n`,
     );
-    const where = helper === undefined ? "" : ` (${inWords(helper)})`;
-    return [...lists, text.replace(/^# helper\b/gm, `# helper${where}`)].join("");
+    const where = helper === undefined ? "" : ` (${singleLine(inWords(helper))})`;
+    return [...lists, text.replace(/^# helper\b/gm, () => `# helper${where}`)].join("");
 }
 
 /** These are commands to copy, and a member of etcd may call itself `x; reboot` or `x --all`. */
@@ -103,10 +104,10 @@ function onlyOne<T>([first, ...more]: readonly T[]): T | undefined {
 }
 
 function listed(choices: readonly string[]): string {
-    return choices.map((choice) => `- ${choice}\n`).join("");
+    return choices.map((choice) => `- ${singleLine(choice)}\n`).join("");
 }
 
-function inWords({ name = "without a name", address, memberId }: MeantNode): string {
+function inWords({ name = "unnamed", address, memberId }: MeantNode): string {
     const member = memberId === undefined ? "" : `, member ${memberId}`;
     return firstLine(`${name}${address === undefined ? "" : ` at ${address}`}${member}`);
 }

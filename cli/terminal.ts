@@ -34,7 +34,7 @@ export function progressOn({ stderr }: Terminal): {
     const isLive = stderr.isTTY === true;
     return {
         told: (what, done, total) => {
-            const line = `looked at ${done} of ${total}: ${what}`;
+            const line = `inspected ${done} of ${total}: ${what}`;
             stderr.write(isLive ? `\r\u001b[K${line}` : `${line}\n`);
         },
         end: () => {

@@ -4,10 +4,10 @@ import type { Inspection } from "../provider/inspect/inspection";
 
 /** In words, for both the text and the page. */
 export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
-    "as-described": "as described",
+    "as-described": "in sync",
     drift: "drift",
     refused: "refused",
-    unknown: "not looked at",
+    unknown: "unknown",
 };
 
 /** A table of the hosts, each of them with what would be done to it, and the cluster. */
@@ -39,7 +39,7 @@ function hostInWords(host: HostReport): string[] {
     const { scenario, nodeName, k0sVersion, memberId, drift = [] } = host;
     const facts = [
         // A blank host is called so, and is no Node yet.
-        `name ${nodeName ?? ""}`,
+        `node name ${nodeName ?? ""}`,
         ...(k0sVersion === undefined ? [] : [`k0s ${k0sVersion}`]),
         ...(memberId === undefined ? [] : [`etcd member ${memberId}`]),
     ];
@@ -60,7 +60,7 @@ export function operationsOf({ create, update, delete: remove }: HostReport): [n
 function foresightInWords(name: string, foresight: Foresight): string[] {
     if ("refused" in foresight) {
         const { refused, evidence, advice, topic } = foresight;
-        const runbook = topic === undefined ? [] : [`see pulumi-mke explain ${topic}`];
+        const runbook = topic === undefined ? [] : [`Runbook: npx --no-install pulumi-mke explain ${topic}`];
         return [`${name}: refused, ${refused}`, ...indented([...evidence, ...(advice ? [advice] : []), ...runbook])];
     }
     const { does, steps, notes } = foresight;
@@ -71,24 +71,28 @@ function foresightInWords(name: string, foresight: Foresight): string[] {
 function clusterInWords(cluster: ClusterReport): string[] {
     const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
     return [
-        `cluster ${id}, seen through ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}`,
-        `a controller ${cluster.canLoseController ? "could" : "could not"} be lost now`,
-        ...table("members", members, memberRow),
-        ...table("ghosts (members that nobody runs)", ghosts, memberRow),
+        `cluster ${id}, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}`,
+        faultTolerance(cluster),
+        ...table("etcd members", members, memberRow),
+        ...table("ghost members (in etcd, without a running controller)", ghosts, memberRow),
         ...table("Nodes", nodes, ({ name, addresses, ready, schedulable, owner }) => [
             ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
             owner === undefined ? "" : ownerInWords(owner),
         ]),
         ...table("locks", locks, ({ name, owner, heldFor }) => [name, ownerInWords(owner), `held for ${heldFor} s`]),
-        ...table("operations that did not end", operations, ({ kind, host, owner, running }) => [
+        ...table("unfinished operations", operations, ({ kind, host, owner, running }) => [
             ...[kind, host, ownerInWords(owner), running ? "running" : "interrupted"],
         ]),
         ...table("problems", problems, (problem) => [problem]),
     ];
 }
 
+export function faultTolerance({ canLoseController }: ClusterReport): string {
+    return `etcd ${canLoseController ? "keeps" : "loses"} quorum if one healthy controller fails`;
+}
+
 function memberRow({ id, name, addresses, role, healthy, k0sVersion }: MemberReport): string[] {
-    return [id, name, addresses.join(", "), role, healthy ? "healthy" : "not healthy", k0sVersion ?? ""];
+    return [id, name, addresses.join(", "), role, healthy ? "healthy" : "unhealthy", k0sVersion ?? ""];
 }
 
 /** Nothing where there is none. */

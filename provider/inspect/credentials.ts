@@ -40,9 +40,9 @@ export async function credentialsFor(
         if (await etcd.keep(name, JSON.stringify(next), before)) return { ca, ...next };
     }
     throw new ApiError({
-        stage: "keeping a client certificate",
+        stage: "storing a client certificate",
         host: helper.address,
-        what: `somebody else wrote it into etcd at each of ${ATTEMPTS} attempts`,
+        what: `another client changed the certificate in etcd during each of ${ATTEMPTS} attempts`,
         retryable: true,
     });
 }

@@ -85,7 +85,7 @@ export function hostReportOf(described: Described, inputs: NodeInputs, foreseen:
             machineId: host?.machineId,
         }),
         ...matrixRow(described.role, foreseen),
-        drift: host === undefined ? [`the host does not answer: ${situation.unreachable ?? ""}`] : drift,
+        drift: host === undefined ? [`the host is unreachable: ${situation.unreachable ?? ""}`] : drift,
         ...foresights,
     };
 }
@@ -126,7 +126,7 @@ function foresightsOf(
     };
 }
 
-const NO_NODE: Foresight = { does: "nothing", steps: [], notes: ["it is no node yet"] };
+const NO_NODE: Foresight = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
 type Known = NonNullable<Foreseen["known"]>;
 
@@ -141,7 +141,7 @@ function updating(
         case "add":
             return adding(plan);
         case "finish":
-            return { does: "finish", steps: ["marking the node"], notes: ["the rest of its join"] };
+            return { does: "finish", steps: ["marking the node"], notes: ["completes an interrupted join"] };
         case "rebuild":
             return { does: "rebuild", steps: stepsToRebuild(plan.removal, on), notes: plan.removal.notes };
         case "repair": {
@@ -162,7 +162,11 @@ function removing(plan: Known["remove"], on: StepsOn): Foresight {
         case "leave-alone":
             return { does: "nothing", steps: [], notes: [plan.why] };
         case "end-cluster":
-            return { does: "end-cluster", steps: stepsToEnd(on), notes: ["the cluster ends with it"] };
+            return {
+                does: "end-cluster",
+                steps: stepsToEnd(on),
+                notes: ["this is the last controller: deleting it destroys the cluster"],
+            };
         case "remove":
             return { does: "remove", steps: stepsToRemove(plan, on), notes: plan.notes };
     }

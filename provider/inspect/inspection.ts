@@ -89,7 +89,7 @@ async function clusterFor(cluster: Bag, timeout: number): Promise<Inspection["cl
     try {
         const inputs = clusterInputs({ cluster, timeout });
         const found = await lookAtCluster({ ...inputs, optional: false }, { name: "cluster" });
-        return found ?? { error: "no controller answers" };
+        return found ?? { error: "no controller is reachable" };
     } catch (error) {
         return { error: messageOf(error) };
     }

@@ -10,80 +10,80 @@ import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "
 import type { OperationRecord } from "../model/host";
 import { partsOf } from "../model/owner";
 
-/** A resource of a Pulumi program. */
+/** The Pulumi resource that owns a node, lock or operation. */
 export interface Owner {
-    /** organisation/project/stack */
+    /** The stack, as `organization/project/stack`. */
     readonly stack: string;
-    /** Its name in the program, after the types of its parents where it has any, as in its URN. */
+    /** The resource name, prefixed with the types of its parents, if any, as in its URN. */
     readonly resource: string;
 }
 
-/** A member of etcd. */
+/** An etcd member. */
 export interface MemberReport {
-    /** Hexadecimal, as `k0s etcd member-list` and EtcdMember objects have it. */
+    /** The member ID in hexadecimal, as in EtcdMember objects. */
     readonly id: string;
-    /** "" for one that never started. */
+    /** The member name; empty if the member never started. */
     readonly name: string;
     readonly addresses: readonly string[];
     /** A `learner` does not vote yet. */
     readonly role: "leader" | "voter" | "learner";
-    /** Proven by its own API server. */
+    /** Whether the API server on the member's own controller confirmed that the member is healthy. */
     readonly healthy: boolean;
-    /** Of its controller, where k0s says it. */
+    /** The k0s version of the member's controller, if k0s reports it. */
     readonly k0sVersion?: string;
 }
 
-/** A Node of Kubernetes. */
+/** A Kubernetes Node. */
 export interface NodeReport {
     readonly name: string;
     readonly addresses: readonly string[];
     readonly ready: boolean;
-    /** False while it is cordoned. */
+    /** False while the Node is cordoned. */
     readonly schedulable: boolean;
-    /** Absent where no program has it. */
+    /** The resource that manages the Node, if any. */
     readonly owner?: Owner;
 }
 
-/** A lock that somebody holds, or was killed with. Times in seconds. */
+/** A lock held by a running operation or left by a killed one. Times are in seconds. */
 export interface LockReport extends Omit<LockSeen, "owner"> {
-    /** Whose operation it is. */
+    /** The resource whose operation took the lock. */
     readonly owner: Owner;
 }
 
-/** An operation that began to change something and did not come to its end. */
+/** An operation that started making changes and has not finished. */
 export interface OperationReport extends Pick<OperationRecord, "kind"> {
     readonly owner: Owner;
-    /** The machine, as the program names it. */
+    /** The `host` input of the affected node. */
     readonly host: string;
-    /** True while somebody holds its lock: it may go on. Otherwise the next `pulumi up` of its stack finishes or undoes it. */
+    /** True while the operation's lock is held. Otherwise the stack's next `pulumi up` completes it or rolls it back. */
     readonly running: boolean;
 }
 
-/** What one look at a cluster found. It holds no secrets. */
+/** A snapshot of a cluster. Contains no secrets. */
 export interface ClusterReport {
     /** UID of the `kube-system` namespace. */
     readonly id: string;
     /** `sha256:<hex>` of the public key of the cluster's CA. */
     readonly caFingerprint: string;
-    /** The controller that was asked, as the program names it. */
+    /** The address of the controller that the report was read from. */
     readonly seenThrough: string;
     readonly versions: {
-        /** Of the controller that was asked. */
+        /** The k0s version of the controller that the report was read from. */
         readonly k0s: string;
         readonly etcd: string;
-        /** Absent where there is no MkeConfig. */
+        /** The MKE version; absent if the cluster has no MkeConfig. */
         readonly mke?: string;
     };
-    /** Members of etcd that a controller runs. */
+    /** The etcd members that belong to a controller. */
     readonly members: readonly MemberReport[];
-    /** Members of etcd that nobody runs: they count for its quorum and never vote. */
+    /** The etcd members without a running controller. They raise the quorum but never vote. */
     readonly ghosts: readonly MemberReport[];
     readonly nodes: readonly NodeReport[];
     readonly locks: readonly LockReport[];
     readonly operations: readonly OperationReport[];
-    /** What would keep a controller from being added or removed now, a clause each. */
+    /** Problems that currently block adding or removing a controller. */
     readonly problems: readonly string[];
-    /** True where etcd keeps its quorum if a healthy controller stops now. */
+    /** Whether etcd keeps quorum if one healthy controller fails. */
     readonly canLoseController: boolean;
 }
 

@@ -18,9 +18,9 @@ export interface StackNode {
 /** Nodes in what `pulumi stack export --show-secrets` prints. */
 export function nodesInStack(text: string): StackNode[] {
     const { resources } = bagOf(bagOf(parse(text))["deployment"]);
-    if (!Array.isArray(resources)) throw wrong("it is no export of a stack");
+    if (!Array.isArray(resources)) throw wrong("the input is not a stack export");
     const nodes = resources.map(bagOf).filter(({ type, delete: isLeaving }) => isOurs(type) && isLeaving !== true);
-    if (nodes.length === 0) throw wrong("the stack has no nodes of pulumi-mke");
+    if (nodes.length === 0) throw wrong("the stack has no pulumi-mke nodes");
     return nodes.map(({ urn, outputs }) => {
         const outs = bagOf(plain(outputs));
         assertReadable(outs);
@@ -36,7 +36,7 @@ function parse(text: string): unknown {
     try {
         return JSON.parse(text);
     } catch {
-        throw wrong("it is no JSON");
+        throw wrong("the input is not valid JSON");
     }
 }
 
@@ -47,7 +47,7 @@ function plain(value: unknown): unknown {
     if (!(SIGNATURE in value))
         return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, plain(one)]));
     const { plaintext } = value as Bag & { readonly plaintext?: unknown };
-    if (typeof plaintext !== "string") throw wrong("its secrets are encrypted");
+    if (typeof plaintext !== "string") throw wrong("the secrets in the export are encrypted");
     return plain(parse(plaintext));
 }
 
@@ -55,6 +55,6 @@ function wrong(what: string): InputError {
     return new InputError({
         stage: STAGE,
         what,
-        advice: "Give it what `pulumi stack export --show-secrets` prints. Nothing was contacted.",
+        advice: "Pipe in the output of `pulumi stack export --show-secrets`. No host was contacted.",
     });
 }

@@ -35,7 +35,7 @@ export async function throughCluster<T>(
     const limit = Deadline.afterSeconds(timeout, "timeout");
     looks += 1;
     try {
-        return await tellingProgress(log, "looking at the cluster", limit, async (deadline) => {
+        return await tellingProgress(log, "inspecting the cluster", limit, async (deadline) => {
             const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
             const look = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
             const cluster = await (patient ? waitFor({ stage: FINDING_HELPER, deadline, look }) : connect());

@@ -34,13 +34,13 @@ describe("the page of an inspection", () => {
 
     it("has a picture of the members that says who votes and who is a ghost", () => {
         const picture = /<svg.*<\/svg>/s.exec(page)?.[0] ?? "";
-        assert.match(picture, /aria-label="1 of 3 voting members are healthy, 2 are needed"/);
+        assert.match(picture, /aria-label="1 of 3 voting members are healthy; quorum is 2"/);
         const seats = [...picture.matchAll(/<g class="(\w+)">.*?class="name"[^>]*>(.*?)<.*?>([^<]+)<\/text><\/g>/g)];
         assert.deepEqual(
             seats.map(([, kind, name, words]) => [kind, name, words]),
             [
                 ["fine", "c1", "leader"],
-                ["ill", "c2", "not healthy"],
+                ["ill", "c2", "unhealthy"],
                 ["fine", "c3", "learner"],
                 ["ghost", "10.0.0.0", "ghost"],
             ],
@@ -73,7 +73,15 @@ describe("the page of an inspection", () => {
         const advised = inspectionAsHtml({ hosts: [{ ...HOST, update: refused }], clusters: [] });
         assert.match(
             advised,
-            /run <code>a &#38; b<\/code>.*<p>Now\. See <code>pulumi-mke explain quorum<\/code>\.<\/p>/,
+            /run <code>a &#38; b<\/code>.*<p>Now\. See <code>npx --no-install pulumi-mke explain quorum<\/code>\.<\/p>/,
+        );
+    });
+
+    it("states whether etcd survives the failure of a controller", () => {
+        assert.match(page, /etcd loses quorum if/);
+        assert.match(
+            inspectionAsHtml({ hosts: [], clusters: [{ ...CLUSTER, canLoseController: true }] }),
+            /etcd keeps quorum if/,
         );
     });
 

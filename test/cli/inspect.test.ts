@@ -58,8 +58,8 @@ describe("pulumi-mke inspect", function () {
         const began = sim.events.length;
         const ended = await pulumiMke(["inspect", file]);
         assert.equal(ended.code, 0, ended.stdout);
-        assert.match(ended.stdout, /^w1 +10\.74\.0\.14 +worker +as described +2 +w1 in acme\/infra\/prod$/m);
-        assert.match(ended.stderr, /^looked at 6 of 6: /m);
+        assert.match(ended.stdout, /^w1 +10\.74\.0\.14 +worker +in sync +2 +w1 in acme\/infra\/prod$/m);
+        assert.match(ended.stderr, /^inspected 6 of 6: /m);
         assertNoSecret(ended);
         const events = sim.events.slice(began);
         const changes = events.filter(({ kind, what }) => kind === "program" && !LOOKING.has(what));
@@ -86,7 +86,7 @@ describe("pulumi-mke inspect", function () {
         const encrypted = { ...resource, outputs: { ...plain, connection: { ...secret, ciphertext: "v1:x" } } };
         const refused = await pulumiMke(["inspect", "-"], stack(encrypted));
         assert.deepEqual([refused.code, refused.stdout], [4, ""]);
-        assert.match(refused.stderr, /its secrets are encrypted\n.*--show-secrets/);
+        assert.match(refused.stderr, /secrets in the export are encrypted\n.*--show-secrets/);
     });
 
     it("tells a ghost, a stranger and a blank host from each other, and ends with 3", async () => {
@@ -113,7 +113,7 @@ describe("pulumi-mke inspect", function () {
         assert.deepEqual([ended.code, found.result], [3, "refused"]);
         assertNoSecret(ended);
         const text = inspectionAsText(found);
-        assert.match(text, /^ghosts .*:\n +[0-9a-f]+ +10\.74\.0\.77 +voter +not healthy$/m);
+        assert.match(text, /^ghost members .*:\n +[0-9a-f]+ +10\.74\.0\.77 +voter +unhealthy$/m);
         assert.match(text, /^x1: k0s installed, NOT part of this cluster.*\n(?: .*\n)*? +create: refused, scenario 5/m);
         assert.match(
             text,
@@ -127,6 +127,6 @@ describe("pulumi-mke inspect", function () {
         assertNoSecret(explained);
         const unknown = await pulumiMke(["explain", "other-owner", file, "--node", "w9"]);
         assert.deepEqual([unknown.code, unknown.stdout], [4, ""]);
-        assert.match(unknown.stderr, /neither .* nor its cluster has a node w9/);
+        assert.match(unknown.stderr, /node w9 was not found in .* or in the cluster/);
     });
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import { describe, it } from "mocha";
 import { filledIn, sectionOn } from "../../cli/runbook";
 import type { Meant } from "../../provider/inspect/meant";
@@ -43,10 +44,23 @@ describe("the runbook for a cluster", () => {
         const text = filledIn(sectionOn("ghost-member"), { ...MEANT, nodes });
         assert.match(
             text,
-            /^NODE, which --node names: one of\n- c9 at 10\.1\.0\.9, member ff\n- without a name at 10\.1\.0\.3, member 3\n\n## ghost/,
+            /^NODE \(select with --node\): one of\n- c9 at 10\.1\.0\.9, member ff\n- unnamed at 10\.1\.0\.3, member 3\n\n## ghost/,
         );
         assert.match(text, /--peer-address ADDRESS$/m);
         assert.match(filledIn(sectionOn("lock-held"), { ...MEANT, locks: [] }), /^LEASE: none found\n\n## lock-held/);
+    });
+
+    it("keeps the name of a helper controller inside its comment", () => {
+        const commandsWith = (name: string): string =>
+            filledIn(sectionOn("ghost-member"), { ...MEANT, helpers: [{ name, memberId: "7" }] }).replace(
+                /^# helper.*/gm,
+                "",
+            );
+        const pieces = fc.array(fc.constantFrom("$`", "$'", "$&", "\n", "\r", "\u2028", "echo", " #"));
+        fc.assert(
+            fc.property(pieces, (name) => assert.equal(commandsWith(name.join("")), commandsWith("c7"))),
+            { seed: 23, numRuns: 50 },
+        );
     });
 
     it("puts no word into a command that a shell would take for more", () => {

@@ -72,7 +72,7 @@ describe(`any input or state (${FUZZ})`, () => {
         const outputs = { ...stored(), connection: secret };
         const stack = { deployment: { resources: [{ urn: `urn:pulumi:s::p::${type}::c1`, type, outputs }] } };
         const damaged = JSON.stringify(stack).replace(JSON.stringify(secret.plaintext), '""');
-        assert.throws(() => nodesInStack(damaged), /reading the stack: it is no JSON/);
+        assert.throws(() => nodesInStack(damaged), /reading the stack: the input is not valid JSON/);
         fc.assert(
             fc.property(altered(stack), (changed) => {
                 try {
