@@ -3,7 +3,7 @@ import { defined } from "../provider/basics/defined";
 import { clusterInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
 import type { Command } from "./program";
-import { clusterOf, FILE, subjectsIn } from "./subjects";
+import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 
 /** A passphrase on a command line could be read by everybody on the machine. */
@@ -14,21 +14,25 @@ const TIMEOUT = 600;
 export const backup: Command = (program, terminal, does) =>
     program.command(
         "backup [file]",
-        `Back the cluster up, encrypted with the passphrase in ${PASSPHRASE}`,
+        `Back up the cluster, encrypted with the passphrase in ${PASSPHRASE}`,
         (options) =>
             options
                 .positional("file", FILE)
-                .option("to", { type: "string", demandOption: true, describe: "directory on this machine" })
+                .options(FILE_OPTIONS)
+                .option("to", { type: "string", demandOption: true, describe: "Local directory for the archive" })
                 .option("unencrypted", {
                     type: "boolean",
                     default: false,
-                    describe: "leave the cluster's keys readable",
+                    describe: "Do not encrypt the archive, which contains the cluster's private keys",
                 }),
-        ({ file, to: directory, unencrypted }) => {
+        ({ file, to: directory, unencrypted, ...flags }) => {
             const backUp = async (): Promise<typeof EXIT.fine> => {
                 const passphrase = process.env[PASSPHRASE] || undefined;
                 if ((passphrase === undefined) !== unencrypted) throw whichOfBoth();
-                const inputs = clusterInputs({ ...clusterOf(await subjectsIn(file, terminal)), timeout: TIMEOUT });
+                const inputs = clusterInputs({
+                    ...clusterOf(await subjectsIn(file, terminal, flags)),
+                    timeout: TIMEOUT,
+                });
                 const how = { skip: false, directory, unencrypted, ...defined({ passphrase }) };
                 terminal.stdout.write(`${await backUpCluster(inputs, how, { name: "backup" })}\n`);
                 return EXIT.fine;
@@ -40,7 +44,7 @@ export const backup: Command = (program, terminal, does) =>
 function whichOfBoth(): InputError {
     return new InputError({
         stage: "backup",
-        what: `it needs either a passphrase in ${PASSPHRASE} or --unencrypted`,
-        advice: "A backup holds all keys of the cluster. Nothing was contacted.",
+        what: `requires either a passphrase in ${PASSPHRASE} or --unencrypted, but not both`,
+        advice: "A backup contains all private keys of the cluster. No host was contacted.",
     });
 }

@@ -1,80 +1,81 @@
-import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { controllersAmong, type Listed, type ListedHost } from "../provider/hosts-file";
-import { isBag } from "../provider/model/bag";
+import {
+    clusterOf,
+    type Diagnostic,
+    formatDiagnostic,
+    type HostsFile,
+    type ListedHost,
+    type Overrides,
+    withLocalFiles,
+} from "../provider/hosts-file";
+import type { Bag } from "../provider/model/bag";
+import { type Code, code, comment } from "./code";
+import { Expressions } from "./convert-values";
 
-/** A TypeScript program that describes the nodes of a file, so that an `up` adopts them. What no input has is a comment. */
-export function programFor({ cluster, hosts, left }: Listed, file: string): string {
-    const login = (hosts.find(({ kind }) => kind === "controller") ?? hosts[0])?.inputs["connection"];
-    const controllers = controllersAmong(hosts, login);
+/** A TypeScript program that adopts the nodes of a file in `directory`. Warnings become comments. */
+export function programFor(file: HostsFile, directory: string, overrides: Overrides = {}): string {
+    const expressions = new Expressions(file.variables, directory);
+    const listed = withLocalFiles(file.listed, () => expressions);
+    const { hosts } = listed;
+    const shared = (hosts.find(({ kind }) => kind === "controller") ?? hosts[0])?.inputs["connection"];
+    const argumentsOf = (inputs: Bag): unknown =>
+        expressions.value(
+            isDeepStrictEqual(inputs["connection"], shared) ? { ...inputs, connection: code`connection` } : inputs,
+        );
+    const warnings = warningsByHost(file);
+    const commentsOn = (entry: string): Code[] =>
+        [...new Set(warnings.get(entry)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
     const names = namesOf(hosts);
-    const readsKeys = JSON.stringify([login, hosts, cluster]).includes('"keyPath":');
-    return [
-        `// The nodes of ${basename(file)}. \`pulumi up\` adopts them as they are: it writes its marks, and restarts nothing.`,
-        ...left.map((sentence) => `// ${basename(file)}: ${sentence}.`),
-        ...(readsKeys ? ['import { readFileSync } from "node:fs";'] : []),
-        ...(readsKeys && usesHome([login, hosts]) ? ['import { homedir } from "node:os";'] : []),
-        'import * as mke from "pulumi-mke";',
-        "",
-        `const connection = ${literal(login, 0)};`,
-        `const cluster = ${literal({ ...cluster, controllers, connection: SHARED }, 0)};`,
-        "",
-        ...hosts.flatMap((host, i) => [...resourceFor(host, names[i] ?? "", login), ""]),
-    ]
-        .join("\n")
-        .replace(/\n+$/, "\n");
-}
 
-/** Stands for the constant. */
-const SHARED = Symbol("connection");
-
-function resourceFor({ kind, inputs, left }: ListedHost, name: string, login: unknown): string[] {
-    const { connection, ...own } = inputs;
-    const { host, ...others } = own;
-    const isShared = isDeepStrictEqual(connection, login);
-    const type = kind === "controller" ? "MkeControllerNode" : "MkeWorkerNode";
-    // A host that is no node yet is more likely a mistake than one that should join.
-    const args = { host, cluster: CLUSTER, connection: isShared ? SHARED : connection, ...others, adopt: "required" };
-    return [
-        ...left.map((sentence) => `// ${sentence}.`),
-        `new mke.${type}(${JSON.stringify(name)}, ${literal(args, 0)});`,
+    const resources = hosts.flatMap(
+        ({ at, kind, inputs: { host, connection, adopt, cluster: _, ...others } }, index) => {
+            const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
+            // A host that is not a node yet is more likely a mistake than a host that should join.
+            const args = { host, cluster: code`cluster`, connection, ...others, adopt: adopt ?? "required" };
+            return [
+                code``,
+                ...commentsOn(at.join()),
+                code`new mke.${type}(${expressions.value(names[index])}, ${argumentsOf(args)});`,
+            ];
+        },
+    );
+    const constants = [
+        code`const connection = ${expressions.value(shared, "connection")};`,
+        code`const cluster = ${argumentsOf(clusterOf(listed, overrides))};`,
     ];
+    const lines = [
+        comment(
+            `Converted from ${file.name}. \`pulumi up\` adopts these nodes: it records ownership and restarts nothing.`,
+        ),
+        comment('Remove `adopt: "required"` from a host that has yet to join.'),
+        ...commentsOn(WHOLE_FILE),
+        ...expressions.preamble(),
+        code``,
+        ...constants,
+        ...resources,
+    ];
+    return lines.map(({ source }) => `${source}\n`).join("");
 }
 
-const CLUSTER = Symbol("cluster");
+const WHOLE_FILE = "";
 
-/** c1, c2, w1 … where the file has no names. */
+/** Keyed by the path of the host entry. */
+function warningsByHost({ listed, warnings }: HostsFile): Map<string, Diagnostic[]> {
+    const general: Diagnostic[] = [];
+    const groups = new Map<string, Diagnostic[]>(listed.hosts.map(({ at }) => [at.join(), []]));
+    const depth = listed.hosts[0]?.at.length;
+    for (const warning of warnings) (groups.get(warning.path.slice(0, depth).join()) ?? general).push(warning);
+    return groups.set(WHOLE_FILE, general);
+}
+
+/** Unnamed hosts become c1, c2, w1 and so on, skipping names that the file uses. */
 function namesOf(hosts: readonly ListedHost[]): string[] {
+    const taken = new Set(hosts.map(({ name }) => name));
     const counts = { controller: 0, worker: 0 };
     return hosts.map(({ kind, name }) => {
-        counts[kind] += 1;
-        return typeof name === "string" ? name : `${kind[0] ?? ""}${counts[kind]}`;
+        const next = (): string => `${kind.charAt(0)}${++counts[kind]}`;
+        let generated = next();
+        while (name === undefined && taken.has(generated)) generated = next();
+        return name ?? generated;
     });
-}
-
-function usesHome(value: unknown): boolean {
-    return JSON.stringify(value).includes('"keyPath":"~/');
-}
-
-/** The value in TypeScript; a `keyPath` becomes the key that is read from there. */
-function literal(value: unknown, depth: number): string {
-    if (typeof value === "symbol") return value.description ?? "";
-    if (Array.isArray(value)) return `[${value.map((item) => literal(item, depth)).join(", ")}]`;
-    if (!isBag(value)) return JSON.stringify(value);
-    const indent = "    ".repeat(depth + 1);
-    const fields = Object.entries(value)
-        .filter(([, field]) => field !== undefined)
-        .map(([name, field]) => `${indent}${fieldFor(name, field, depth + 1)},`);
-    return fields.length === 0 ? "{}" : `{\n${fields.join("\n")}\n${"    ".repeat(depth)}}`;
-}
-
-function fieldFor(name: string, value: unknown, depth: number): string {
-    if (name === "keyPath" && typeof value === "string") return `privateKey: readFileSync(${pathFor(value)}, "utf8")`;
-    const key = /^[A-Za-z_]\w*$/.test(name) ? name : JSON.stringify(name);
-    const text = literal(value, depth);
-    return key === text ? key : `${key}: ${text}`;
-}
-
-function pathFor(path: string): string {
-    return path.startsWith("~/") ? `\`\${homedir()}/${path.slice(2)}\`` : JSON.stringify(path);
 }

@@ -1,16 +1,28 @@
+import { dirname, resolve } from "node:path";
 import { hostsIn } from "../provider/hosts-file/read";
 import type { Command } from "./program";
 import { programFor } from "./convert-program";
+import { OVERRIDE_OPTIONS, overridesOf } from "./subjects";
 import { EXIT } from "./terminal";
 
 export const convert: Command = (program, { stdout }, does) =>
     program.command(
         "convert <file>",
-        "Print a program that adopts the nodes of k0sctl.yaml or mke4.yaml",
-        (options) => options.positional("file", { type: "string", demandOption: true }),
-        ({ file }) => {
+        "Print a Pulumi program that adopts the nodes in a hosts file",
+        (options) =>
+            options
+                .positional("file", {
+                    type: "string",
+                    demandOption: true,
+                    describe: "hosts.yaml, k0sctl.yaml or mke4.yaml",
+                })
+                .options(OVERRIDE_OPTIONS),
+        ({ file, ...flags }) => {
             const print = async (): Promise<typeof EXIT.fine> => {
-                stdout.write(programFor(hostsIn(file, { withKeys: false }).listed, file));
+                const overrides = overridesOf(flags);
+                stdout.write(
+                    programFor(hostsIn(file, { ...overrides, deferred: true }), resolve(dirname(file)), overrides),
+                );
                 return EXIT.fine;
             };
             return does(print());

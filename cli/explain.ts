@@ -4,46 +4,55 @@ import { meantBy } from "../provider/inspect/meant";
 import { type Topic, TOPICS } from "../provider/model/topics";
 import type { Command } from "./program";
 import { filledIn, sectionOn } from "./runbook";
-import { FILE, subjectsIn } from "./subjects";
+import { FILE, FILE_OPTIONS, type FileFlags, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";
 
 export const explain: Command = (program, terminal, does) =>
     program.command(
         "explain [topic] [file]",
-        "Print what the runbook says on a refusal, with the names of a cluster; without a topic, all topics",
+        "Print a runbook section, filled in for your cluster if a file is given, or list the topics",
         (options) =>
             options
-                .positional("topic", { type: "string", choices: TOPICS, describe: "as the error names it" })
+                .positional("topic", {
+                    type: "string",
+                    choices: TOPICS,
+                    describe: "Runbook topic from an error message",
+                })
                 .positional("file", { type: "string", describe: FILE.describe })
-                .option("node", { type: "string", describe: "the node in question: its name, address or member ID" })
-                .option("timeout", { type: "number", default: 60, describe: "seconds for the look at the cluster" })
-                .check(({ file, node }) => node === undefined || file !== undefined || "--node needs a file"),
-        ({ topic, file, node, timeout }) => {
+                .options(FILE_OPTIONS)
+                .option("node", { type: "string", describe: "Name, address or etcd member ID of the affected node" })
+                .option("timeout", {
+                    type: "number",
+                    default: 60,
+                    describe: "Seconds to wait for the hosts and the cluster",
+                })
+                .check(({ file, node }) => node === undefined || file !== undefined || "--node requires a file"),
+        ({ topic, file, node, timeout, ...flags }) => {
             const say = async (): Promise<ExitCode> => {
                 if (topic === undefined) terminal.stdout.write(`${TOPICS.join("\n")}\n`);
                 else if (file === undefined) terminal.stdout.write(sectionOn(topic));
-                else return explainHere(terminal, { topic, file, node, timeout });
+                else return explainHere(terminal, { topic, file, node, timeout, ...flags });
                 return EXIT.fine;
             };
             return does(say());
         },
     );
 
-interface Asked {
+interface Asked extends FileFlags {
     readonly topic: Topic;
     readonly file: string;
     readonly node: string | undefined;
     readonly timeout: number;
 }
 
-async function explainHere(terminal: Terminal, { topic, file, node, timeout }: Asked): Promise<ExitCode> {
+async function explainHere(terminal: Terminal, { topic, file, node, timeout, ...flags }: Asked): Promise<ExitCode> {
     const progress = progressOn(terminal);
-    const found = await inspect(await subjectsIn(file, terminal), { timeout, told: progress.told }).finally(
+    const found = await inspect(await subjectsIn(file, terminal, flags), { timeout, told: progress.told }).finally(
         progress.end,
     );
     const meant = meantBy(topic, found, node);
     if (node !== undefined && meant.nodes.length === 0) {
-        throw new InputError({ stage: "explaining", what: `neither ${file} nor its cluster has a node ${node}` });
+        throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
     }
     const errors = found.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));

@@ -1,7 +1,7 @@
 import { inspect as inspectAll, resultOf, type Result } from "../provider/inspect/inspection";
 import { inspectionAsHtml } from "./html";
 import type { Command } from "./program";
-import { FILE, subjectsIn } from "./subjects";
+import { FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn } from "./terminal";
 import { inspectionAsText } from "./text";
 
@@ -15,17 +15,22 @@ const CODES: Readonly<Record<Result, ExitCode>> = {
 export const inspect: Command = (program, terminal, does) =>
     program.command(
         "inspect [file]",
-        "Say what each host is, and what creating, updating and deleting its node would do",
+        "Report the state of each host and what create, update and delete would do",
         (options) =>
             options
                 .positional("file", FILE)
-                .option("json", { type: "boolean", default: false, describe: "as JSON (docs/cli.md)" })
-                .option("timeout", { type: "number", default: 60, describe: "seconds for the look at the cluster" })
-                .option("html", { type: "boolean", default: false, describe: "as a page that needs nothing else" })
-                .check(({ json, html }) => !(json && html) || "either --json or --html"),
-        ({ file, json, html, timeout }) => {
+                .options(FILE_OPTIONS)
+                .option("json", { type: "boolean", default: false, describe: "Print JSON (see docs/cli.md)" })
+                .option("timeout", {
+                    type: "number",
+                    default: 60,
+                    describe: "Seconds to wait for the hosts and the cluster",
+                })
+                .option("html", { type: "boolean", default: false, describe: "Print a self-contained HTML page" })
+                .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
+        ({ file, json, html, timeout, ...flags }) => {
             const look = async (): Promise<ExitCode> => {
-                const subjects = await subjectsIn(file, terminal);
+                const subjects = await subjectsIn(file, terminal, flags);
                 const progress = progressOn(terminal);
                 const found = await inspectAll(subjects, { timeout, told: progress.told }).finally(progress.end);
                 const result = resultOf(found);

@@ -3,28 +3,37 @@ import { defined } from "../provider/basics/defined";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { kubeconfigInputs, kubeconfigOf } from "../provider/inspect";
 import type { Command } from "./program";
-import { clusterOf, FILE, subjectsIn } from "./subjects";
+import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 
 export const kubeconfig: Command = (program, terminal, does) =>
     program.command(
         "kubeconfig [file]",
-        "Print a kubeconfig, or write it into a file that only you can read",
+        "Print a kubeconfig, or write it to a file",
         (options) =>
             options
                 .positional("file", FILE)
-                .option("to", { type: "string", describe: "file to write (mode 0600), in place of one that is there" })
+                .options(FILE_OPTIONS)
+                .option("to", { type: "string", describe: "File to create or overwrite, with mode 0600" })
                 .option("server", { type: "string", describe: "URL of the API server" })
                 .option("user", {
                     type: "string",
-                    describe: "one that getKubeconfig made in a program; default: the admin",
+                    describe: "User whose certificate getKubeconfig has issued (default: admin)",
                 })
-                .option("group", { type: "string", array: true, default: [], describe: "group of that user" })
-                .option("expires-after", { type: "number", describe: "hours that its certificate was made for" }),
-        ({ file, to, server, user, group: groups, expiresAfter }) => {
+                .option("group", {
+                    type: "string",
+                    array: true,
+                    default: [],
+                    describe: "Groups that the user's certificate was issued for",
+                })
+                .option("expires-after", {
+                    type: "number",
+                    describe: "Lifetime in hours that the user's certificate was issued with",
+                }),
+        ({ file, to, server, user, group: groups, expiresAfter, ...flags }) => {
             const write = async (): Promise<typeof EXIT.fine> => {
                 const given = {
-                    ...clusterOf(await subjectsIn(file, terminal)),
+                    ...clusterOf(await subjectsIn(file, terminal, flags)),
                     groups,
                     ...defined({ server, user, expiresAfter }),
                 };
@@ -42,7 +51,7 @@ function notMade(user: string): InputError {
     return new InputError({
         stage: "kubeconfig",
         what: `the cluster has no certificate for ${user} with these groups`,
-        advice: "`getKubeconfig` in a program makes one; this command changes nothing in a cluster.",
+        advice: "Issue the certificate with `getKubeconfig` in a Pulumi program. This command is read-only.",
     });
 }
 

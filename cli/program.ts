@@ -44,13 +44,15 @@ function frame(): Argv {
     return (
         yargs()
             .scriptName("pulumi-mke")
-            .usage("$0 COMMAND\n\nLooks at the nodes of an MKE 4 or k0s cluster, and changes nothing there.")
-            .completion("completion", "Print a script for the shell that completes commands and options")
-            .epilogue("Exit codes of each command: docs/cli.md")
+            .usage(
+                "Usage: npx --no-install $0 COMMAND\n\nInspects the nodes of an MKE 4 or k0s cluster without changing them.",
+            )
+            .completion("completion", "Print a shell completion script")
+            .epilogue("Exit codes: 0 success, 1 failure, 2 drift, 3 refused, 4 invalid input. See docs/cli.md.")
             .version(versionOfPackage())
             .wrap(100)
             .strict()
-            .demandCommand(1, "a command is missing")
+            .demandCommand(1, "a command is required")
             .exitProcess(false)
             // Without a message it is a command that failed.
             .fail((message: string | null, error) => {
@@ -69,5 +71,7 @@ function isUsage(error: unknown): boolean {
 }
 
 function wordsFor(error: unknown): string {
-    return error instanceof UsageError ? `pulumi-mke: ${error.message} (see pulumi-mke --help)` : messageOf(error);
+    return error instanceof UsageError
+        ? `pulumi-mke: ${error.message} (see npx --no-install pulumi-mke --help)`
+        : messageOf(error);
 }

@@ -1,3 +1,6 @@
+import { resolve } from "node:path";
+import { InputError } from "../provider/basics/errors";
+import { formatWarnings, type Overrides } from "../provider/hosts-file";
 import { hostsIn } from "../provider/hosts-file/read";
 import { type Subject, subjectInStack, subjectOf } from "../provider/inspect/inspection";
 import { nodesInStack } from "../provider/inspect/stack";
@@ -7,15 +10,51 @@ import { type Terminal, textFrom } from "./terminal";
 export const STANDARD_INPUT = "/dev/stdin";
 
 export const FILE = {
-    describe: "hosts.yaml, k0sctl.yaml or mke4.yaml; - reads what `pulumi stack export --show-secrets` prints",
+    describe: "hosts.yaml, k0sctl.yaml or mke4.yaml; - reads `pulumi stack export --show-secrets` from standard input",
     type: "string",
     default: "hosts.yaml",
 } as const;
 
-/** The nodes that a file, or the state of a stack on standard input, describes. */
-export async function subjectsIn(file: string, terminal: Terminal): Promise<Subject[]> {
-    if (file === STANDARD_INPUT) return nodesInStack(await textFrom(terminal)).map(subjectInStack);
-    return hostsIn(file).nodes.map(subjectOf);
+export const OVERRIDE_OPTIONS = {
+    "open-ssh": { type: "boolean", describe: "Connect using your OpenSSH configuration (~/.ssh/config)" },
+    "ssh-config": { type: "string", requiresArg: true, describe: "Connect using this OpenSSH configuration file" },
+    controller: {
+        type: "string",
+        array: true,
+        nargs: 1,
+        describe: "Address of a controller that the file does not list (repeatable)",
+    },
+} as const;
+
+export const FILE_OPTIONS = {
+    ...OVERRIDE_OPTIONS,
+    strict: { type: "boolean", describe: "Read the file as hostsFromFile does with strict: true (--no-strict: false)" },
+} as const;
+
+export interface FileFlags {
+    readonly openSsh?: boolean | undefined;
+    readonly sshConfig?: string | undefined;
+    readonly controller?: readonly string[] | undefined;
+    readonly strict?: boolean | undefined;
+}
+
+export function overridesOf({ openSsh = false, sshConfig, controller = [] }: FileFlags): Overrides {
+    return { openSsh: sshConfig === undefined ? openSsh : { configFile: resolve(sshConfig) }, controllers: controller };
+}
+
+/** The nodes in a hosts file, or in a stack export on standard input. Prints the file's warnings. */
+export async function subjectsIn(file: string, terminal: Terminal, flags: FileFlags): Promise<Subject[]> {
+    if (file === STANDARD_INPUT) {
+        const flag = Object.keys(FILE_OPTIONS).find((name) => name in flags);
+        if (flag !== undefined)
+            throw new InputError({ stage: "reading the stack", what: `--${flag} applies only to a hosts file` });
+        return nodesInStack(await textFrom(terminal)).map(subjectInStack);
+    }
+    const chosen = flags.strict === true ? "strict" : "prefer-legacy";
+    const mode = flags.strict === undefined ? "prefer-strict" : chosen;
+    const { name, nodes, warnings } = hostsIn(file, { ...overridesOf(flags), mode });
+    for (const warning of formatWarnings(name, warnings)) terminal.stderr.write(`warning: ${warning}\n`);
+    return nodes.map(subjectOf);
 }
 
 /** Their cluster, as the functions take it; of several the first. */

@@ -1,31 +1,59 @@
 import { MkeError } from "../provider/basics/errors";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs } from "./args";
 import { showPlainly } from "./program-error";
+import { sdk } from "./program-sdk";
 
-/** Arguments of a node, and a name for its resource: that of the file, else the host. */
+/** The arguments of a node and its resource name: the entry's `name` or `hostname`, or else its address. */
 export type Named<Args> = Args & { readonly name: string };
 
-/** The nodes of a file, for the program to make. */
+/** The nodes listed in a hosts file. The program creates a resource for each. */
 export interface HostsFromFile {
+    /** Arguments for each `MkeControllerNode`, in file order. */
     readonly controllers: readonly Named<MkeControllerNodeArgs>[];
+    /** Arguments for each `MkeWorkerNode`, in file order. */
     readonly workers: readonly Named<MkeWorkerNodeArgs>[];
 }
 
-/** Loaded with the first call: a program that makes none does not wait for it. */
+/** Options of {@link hostsFromFile}. */
+export interface HostsFromFileOptions {
+    /**
+     * Read the file as k0sctl and `pulumi-mke convert` do. Recommended for new stacks. On an existing stack this can restart, replace
+     * or remove nodes, so review the preview first. Default `false`: a file that 0.2.0 accepted gives the same nodes as in 0.2.0,
+     * with a warning for each difference.
+     */
+    readonly strict?: boolean;
+    /**
+     * Connect through the local OpenSSH configuration: sets `connection.openSsh` for every host that has neither a bastion nor
+     * OpenSSH settings of its own. A relative `configFile` is resolved against the hosts file's directory. Default `false`.
+     */
+    readonly openSsh?: boolean | { readonly configFile?: string; readonly options?: Readonly<Record<string, string>> };
+    /**
+     * Addresses of existing controllers to add to `cluster.controllers`, for a file that lists only new nodes. They use the file's
+     * shared connection settings, or else those of its first controller or host. Default: none.
+     */
+    readonly controllers?: readonly string[];
+}
+
+/** Loaded on first use, to keep other programs fast. */
 const load = () => require("../provider/hosts-file/read") as typeof import("../provider/hosts-file/read");
 
 /**
- * Reads the nodes of a `hosts.yaml` (docs/cli.md), of k0sctl's `k0sctl.yaml` or of mkectl's `mke4.yaml`:
+ * Reads the nodes from a pulumi-mke or mkectl `hosts.yaml`, a `k0sctl.yaml` or an `mke4.yaml` (docs/hosts-files.md):
  *
- *     for (const { name, ...args } of mke.hostsFromFile("hosts.yaml").workers) new mke.MkeWorkerNode(name, args);
+ *     const { workers } = mke.hostsFromFile("hosts.yaml", { strict: true });
+ *     for (const { name, ...args } of workers) new mke.MkeWorkerNode(name, args);
  *
- * Keys are read from the files that it names. Errors: a file that cannot be read; each mistake in it, with line and column.
+ * Also reads the private keys that the file refers to. Logs a warning for each field that is not converted. Throws if the file is
+ * unreadable or invalid, with the line and column of each error.
  */
-export function hostsFromFile(path: string): HostsFromFile {
+export function hostsFromFile(path: string, options: HostsFromFileOptions = {}): HostsFromFile {
+    const { strict = false, openSsh = false, controllers = [] } = options;
     try {
-        const { nodes } = load().hostsIn(path);
+        const { hostsIn, formatWarnings } = load();
+        const file = hostsIn(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, controllers });
+        for (const warning of formatWarnings(file.name, file.warnings)) void sdk.log.warn(warning);
         const ofKind = (wanted: string): unknown =>
-            nodes.filter(({ kind }) => kind === wanted).map(({ name, args }) => ({ name, ...args }));
+            file.nodes.filter(({ kind }) => kind === wanted).map(({ name, args }) => ({ name, ...args }));
         return { controllers: ofKind("controller"), workers: ofKind("worker") } as HostsFromFile;
     } catch (error) {
         throw error instanceof MkeError ? showPlainly(error) : error;

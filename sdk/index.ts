@@ -35,7 +35,7 @@ export type {
 export type { NodeResult } from "./result";
 export type { GetClusterArgs, GetKubeconfigArgs, LookArgs } from "./functions";
 export { getCluster, getClusterOutput, getKubeconfig, getKubeconfigOutput } from "./functions";
-export type { HostsFromFile, Named } from "./hosts-file";
+export type { HostsFromFile, HostsFromFileOptions, Named } from "./hosts-file";
 export { hostsFromFile } from "./hosts-file";
 export { MkeControllerNode } from "./controller-node";
 export { MkeWorkerNode } from "./worker-node";

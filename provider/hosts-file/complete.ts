@@ -1,51 +1,111 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Path } from "../adapters/local/yaml-text";
 import { defined } from "../basics/defined";
-import { type Bag, isBag } from "../model/bag";
-import { controllersAmong, type Listed, type ListedHost } from "./listed";
+import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import type { Listed, ListedHost } from "./listed";
 
-/** Answers the key in a file; undefined: it is not there. `at`: of the login that names it. */
-export type KeyIn = (path: string, at: Path) => string | undefined;
-
-/** Answers where a file lies that the file of hosts names. */
-export type PathOf = (path: string) => string;
-
-/** The same with each key in the place of its path, with sources of files where they are, and with the file's own controllers in `cluster`. */
-export function completed({ cluster, hosts, left }: Listed, keyIn: KeyIn, pathOf: PathOf): Listed {
-    const complete = hosts.map((host) => ({
-        ...host,
-        inputs: withSources(withKey(host.inputs, host.at, keyIn), pathOf),
-    }));
-    return { cluster: withControllers(withKey(cluster, ["cluster"], keyIn), complete), hosts: complete, left };
+/** Settings that the caller adds to those in the file. */
+export interface Overrides {
+    /** The input `connection.openSsh`, for each connection that specifies neither `openSsh` nor a bastion. */
+    readonly openSsh?: boolean | Bag;
+    /** Addresses of controllers that the file does not list. */
+    readonly controllers?: readonly string[];
 }
 
-function withKey(bag: Bag, at: Path, keyIn: KeyIn): Bag {
-    const { connection } = bag;
-    if (!isBag(connection)) return bag;
-    return { ...bag, connection: readIn(connection, [...at, "connection"], keyIn) };
+export function withOpenSsh(listed: Listed, { openSsh = false }: Overrides): Listed {
+    if (openSsh === false) return listed;
+    const routed = (bag: Bag): Bag => mapConnections(bag, (connection) => throughOpenSsh(connection, openSsh));
+    const hosts = listed.hosts.map((host) => ({ ...host, inputs: routed(host.inputs) }));
+    return { ...listed, hosts, cluster: routed(listed.cluster) };
 }
 
-function withSources(bag: Bag, pathOf: PathOf): Bag {
-    const { files } = bag;
-    if (!isBag(files)) return bag;
-    const found = Object.entries(files).map(([path, file]) => {
-        const source = isBag(file) ? file["source"] : undefined;
-        return [path, typeof source === "string" ? { ...(file as Bag), source: pathOf(source) } : file] as const;
-    });
-    return { ...bag, files: Object.fromEntries(found) };
+/** The input `cluster` of every node. Its controllers default to those of the file. */
+export function clusterOf({ cluster, hosts }: Listed, { controllers: others = [] }: Overrides): Bag {
+    const given: unknown = cluster["controllers"];
+    if (given !== undefined) {
+        const controllers = Array.isArray(given) ? given.concat(others) : given;
+        return { ...cluster, controllers };
+    }
+    const own = hosts.filter(({ kind }) => kind === "controller");
+    const first = (own[0] ?? hosts[0])?.inputs["connection"];
+    const connection = cluster["connection"] ?? (others.length === 0 ? first : withoutHostKey(bagOf(first)));
+    const controllers = [...new Set([...own.map((host) => controllerEntry(host, connection)), ...others])];
+    return { ...cluster, controllers, ...defined({ connection }) };
 }
 
-function readIn({ keyPath, proxy, ...login }: Bag, at: Path, keyIn: KeyIn): Bag {
-    const privateKey = typeof keyPath === "string" ? keyIn(keyPath, at) : undefined;
+/** A host key belongs to one machine, so it is never shared. */
+export function withoutHostKey({ hostKey: _, ...connection }: Bag): Bag {
+    return connection;
+}
+
+function controllerEntry({ inputs: { host, connection } }: ListedHost, shared: unknown): unknown {
+    return isDeepStrictEqual(connection, shared) ? host : { host, connection };
+}
+
+function throughOpenSsh(connection: Bag, openSsh: true | Bag): Bag {
+    const { keyPath, ...others } = connection;
+    if (!isMissing(connection["openSsh"] ?? connection["proxy"])) return connection;
+    if (typeof keyPath !== "string" || "privateKeyPassword" in connection) return { ...connection, openSsh };
+    return { ...others, openSsh: { identityFile: keyPath, ...bagOf(openSsh) } };
+}
+
+/** Turns references to local files into values: real ones for a resource, or expressions for a generated program. */
+export interface Resolver {
+    /** `input`: the path of `keyPath` in the inputs. */
+    readonly key: (path: string, input: Path) => unknown;
+    readonly path: (path: string) => unknown;
+}
+
+/** Replaces `keyPath` with `privateKey` and resolves local paths, in the inputs of every host and of the cluster. */
+export function withLocalFiles(listed: Listed, resolverFor: (entry: Path) => Resolver): Listed {
+    const resolved = (given: Bag, entry: Path): Bag => {
+        const resolver = resolverFor(entry);
+        const inputs = mapConnections(given, (connection, at) => resolveConnection(connection, at, resolver));
+        const { files, k0s } = inputs;
+        const sources = Object.entries(bagOf(files)).map(
+            ([path, file]) => [path, withPaths(file, ["source"], resolver.path)] as const,
+        );
+        return {
+            ...inputs,
+            ...(isBag(files) && { files: Object.fromEntries(sources) }),
+            ...(isBag(k0s) && listed.resolvesBinaryPath && { k0s: withPaths(k0s, ["localPath"], resolver.path) }),
+        };
+    };
+    const hosts = listed.hosts.map((host) => ({ ...host, inputs: resolved(host.inputs, host.at) }));
+    return { ...listed, hosts, cluster: resolved(listed.cluster, ["cluster"]) };
+}
+
+function resolveConnection({ keyPath, proxy, openSsh, ...others }: Bag, at: Path, resolver: Resolver): Bag {
+    // These paths are stored in the state, and `~` is expanded on whichever machine runs Pulumi.
+    const portable = (path: string): unknown => (path.startsWith("~") ? path : resolver.path(path));
     return {
-        ...login,
-        ...defined({ privateKey, proxy: isBag(proxy) ? readIn(proxy, [...at, "proxy"], keyIn) : proxy }),
+        ...others,
+        ...defined({
+            privateKey: typeof keyPath === "string" ? resolver.key(keyPath, [...at, "keyPath"]) : undefined,
+            proxy: isBag(proxy) ? resolveConnection(proxy, [...at, "proxy"], resolver) : proxy,
+            openSsh: withPaths(openSsh, ["configFile", "identityFile"], portable),
+        }),
     };
 }
 
-/** The login of the first controller is shared. */
-function withControllers(cluster: Bag, hosts: readonly ListedHost[]): Bag {
-    if (cluster["controllers"] !== undefined) return cluster;
-    const first = hosts.find(({ kind }) => kind === "controller");
-    const connection = cluster["connection"] ?? first?.inputs["connection"];
-    return { ...cluster, controllers: controllersAmong(hosts, connection), ...defined({ connection }) };
+function withPaths(value: unknown, names: readonly string[], resolve: Resolver["path"]): unknown {
+    if (!isBag(value)) return value;
+    return Object.fromEntries(
+        Object.entries(value).map(([name, field]) => [
+            name,
+            names.includes(name) && typeof field === "string" ? resolve(field) : field,
+        ]),
+    );
+}
+
+/** Changes the connection of a host, or the connections of a cluster and its controllers. */
+function mapConnections(bag: Bag, change: (connection: Bag, at: Path) => Bag, at: Path = []): Bag {
+    const { connection, controllers } = bag;
+    const changeController = (entry: unknown, index: number): unknown =>
+        isBag(entry) ? mapConnections(entry, change, ["controllers", index]) : entry;
+    return {
+        ...bag,
+        ...(isBag(connection) && { connection: change(connection, [...at, "connection"]) }),
+        ...(Array.isArray(controllers) && { controllers: controllers.map(changeController) }),
+    };
 }

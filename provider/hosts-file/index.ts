@@ -1,125 +1,103 @@
-import { parseYamlText, type Path, type YamlDocument, YamlMistake } from "../adapters/local/yaml-text";
-import { check, checkedBy } from "../inputs/check";
-import { type Bag, bagOf, isBag } from "../model/bag";
-import type { NodeKind } from "../model/inputs";
-import { completed, type KeyIn, type PathOf } from "./complete";
-import type { Listed } from "./listed";
-import { Mistakes } from "./mistakes";
-import { listedInOthers } from "./others";
-import { listedInOwn } from "./own";
-import { HOSTS_FILE } from "./schema";
+import type { Overrides } from "./complete";
+import { correctionsOf } from "./corrections";
+import { type Diagnostic, Diagnostics, FILE_START, invalidFile } from "./diagnostics";
+import { readLegacy } from "./legacy";
+import type { DescribedNode, Listed, LocalFiles } from "./listed";
+import { parse, type Reading, readStrictly, substituted } from "./strict";
+import { decode, reportPasteArtifacts } from "./text";
+import { type Environment, Variables } from "./variables";
 
-export { controllersAmong, type Listed, type ListedHost } from "./listed";
+export { clusterOf, type Overrides, withLocalFiles } from "./complete";
+export { type Diagnostic, formatDiagnostic, formatWarnings } from "./diagnostics";
+export type { DescribedNode, Listed, ListedHost } from "./listed";
 export { hostsSchema } from "./schema";
+export type { Variable, Variables } from "./variables";
 
-/** A node as a program describes it. */
-export interface DescribedNode {
-    readonly kind: NodeKind;
-    /** For its resource. */
-    readonly name: string;
-    /** Of its resource, keys included; without defaults. */
-    readonly args: Bag & { readonly host: string };
-}
+const MAX_MIB = 8;
+export const MAX_BYTES = MAX_MIB * 1024 * 1024;
 
-/** What a file of hosts says. */
 export interface HostsFile {
-    readonly nodes: readonly DescribedNode[];
-    /** The same in its own order and before keys are read, with what no input has. */
-    readonly listed: Listed;
-}
-
-export interface Reading {
-    /** Of the file, for errors. */
+    /** The file name used in messages. */
     readonly name: string;
-    /** The content of the file of a private key. Throws where it cannot be read. */
-    readonly readKey: (path: string) => string | undefined;
-    /** Where a file lies that it names. */
-    readonly pathOf: PathOf;
+    readonly nodes: readonly DescribedNode[];
+    /** The same hosts before local files are resolved. */
+    readonly listed: Listed;
+    readonly variables: Variables;
+    readonly warnings: readonly Diagnostic[];
 }
 
-/** For the checks alone: it is the resource that has one. */
-const ANY_OWNER = "organization/project/stack/name";
-
-/**
- * Reads `hosts.yaml`, `k0sctl.yaml` or `mke4.yaml`, told apart by their `kind`. Throws an InputError that has line and column of
- * everything that is wrong, and no value that may be secret.
- */
-export function readHostsFile(text: string, { name, readKey, pathOf }: Reading): HostsFile {
-    const mistakes = new Mistakes(name);
-    const document = documentIn(text, mistakes);
-    const listed = listedIn(document, mistakes);
-    const keyIn: KeyIn = (path, at) => {
-        try {
-            return readKey(path);
-        } catch (error) {
-            const { code = "no key" } = error as NodeJS.ErrnoException;
-            mistakes.add(
-                document,
-                [
-                    [...at, "keyPath"],
-                    ["connection", "keyPath"],
-                ],
-                "keyPath",
-                `cannot be read: ${code}`,
-            );
-            return undefined;
-        }
-    };
-    const { cluster, hosts } = completed(listed, keyIn, pathOf);
-    const nodes = hosts.map(({ at, kind, name: given, inputs }) => {
-        const args = { ...inputs, host: inputs["host"] as string, cluster };
-        for (const { property, reason } of check(kind, { ...args, owner: ANY_OWNER }).failures) {
-            mistakes.add(document, [[...at, ...stepsOf(property)], stepsOf(property)], property, reason);
-        }
-        return { at, kind, name: typeof given === "string" ? given : args.host, args };
-    });
-    nodes.forEach(({ at, args: { host } }, i) => {
-        const isRepeated = nodes.findIndex(({ args }) => args.host === host) < i;
-        if (isRepeated) mistakes.add(document, [[...at, "host"]], "host", "is that of another entry");
-    });
-    mistakes.throwAny();
-    return { nodes: nodes.map(({ at: _, ...node }) => node), listed };
+export interface ReadOptions extends Overrides {
+    /**
+     * `strict` (default): read the file as its own tool does. `prefer-strict`: the same, but fall back to the 0.2.0 reading instead
+     * of failing. `prefer-legacy`: use the 0.2.0 reading if it is valid, so that existing stacks see no change.
+     */
+    readonly mode?: "strict" | "prefer-strict" | "prefer-legacy";
+    /** Leave placeholders for environment variables, for a generated program to look up. */
+    readonly deferred?: boolean;
+    readonly environment?: Environment;
 }
 
-/** The first document that has hosts in the words of others, else the first one. */
-function documentIn(text: string, mistakes: Mistakes): YamlDocument {
-    try {
-        const documents = parseYamlText(text);
-        const document = documents.find(({ value }) => isOfOthers(value)) ?? documents[0];
-        if (document !== undefined && isBag(document.value)) return document;
-        mistakes.addAt({ line: 1, column: 1 }, "it lists no hosts");
-    } catch (error) {
-        if (!(error instanceof YamlMistake)) throw error;
-        mistakes.addAt(error.place, error.message);
+/** Reads a hosts file of any format. Throws an InputError with the line and column of each error, and no value that may be secret. */
+export function readHostsFile(
+    content: Buffer | string,
+    options: ReadOptions & LocalFiles & { readonly name: string },
+): HostsFile {
+    const { name, mode = "strict", deferred = false, environment = {} } = options;
+    const diagnostics = new Diagnostics();
+    const { errors, warnings } = diagnostics;
+    if (Buffer.byteLength(content) > MAX_BYTES) {
+        diagnostics.errorAt(FILE_START, `the file is larger than the limit of ${MAX_MIB} MiB`);
+        throw invalidFile(name, errors);
     }
-    return mistakes.throwAll();
-}
+    const text = decode(Buffer.from(content), diagnostics);
+    const variables = new Variables(text, environment, deferred);
+    const written = parse(text);
+    const expanded = variables.text === text ? written : substituted(written, variables);
+    const result = ({ nodes, listed }: Reading, found: readonly Diagnostic[]): HostsFile => ({
+        name,
+        nodes,
+        listed,
+        variables,
+        warnings: found,
+    });
 
-function listedIn(document: YamlDocument, mistakes: Mistakes): Listed {
-    const file = bagOf(document.value);
-    if (!isOfOthers(file)) {
-        for (const { property, reason } of checkedBy(HOSTS_FILE, file, () => undefined).failures) {
-            mistakes.add(document, [stepsOf(property)], property, reason);
-        }
+    const strict = readStrictly(expanded, variables, options, diagnostics);
+    if (strict?.isValid === true && mode !== "prefer-legacy") return result(strict, warnings);
+    const legacy = mode === "strict" ? undefined : readLegacy(written, options);
+    if (legacy?.isValid === true) return result(legacy, legacyWarnings(legacy, strict, diagnostics));
+    if (strict?.isValid !== true) {
+        reportPasteArtifacts(text, diagnostics);
+        throw invalidFile(name, errors);
     }
-    const listed = isOfOthers(file) ? listedInOthers(file) : listedInOwn(file);
-    if (listed.hosts.length === 0) mistakes.add(document, [[]], "", "it lists no hosts");
-    mistakes.throwAny();
-    return listed;
+    const former = expanded === written ? legacy : readLegacy(expanded, options);
+    return result(strict, [...warnings, ...(former === undefined ? [] : checkSwitchToStrict(name, former, strict))]);
 }
 
-function isOfOthers(value: unknown): boolean {
-    const { apiVersion, kind } = bagOf(value);
-    return (
-        kind === "MkeConfig" ||
-        (kind === "Cluster" && typeof apiVersion === "string" && apiVersion.startsWith("k0sctl"))
+function legacyWarnings(legacy: Reading, strict: Reading | undefined, { errors, warnings }: Diagnostics): Diagnostic[] {
+    const corrections = strict === undefined ? [] : correctionsOf(legacy, strict);
+    if (strict?.isValid === true && corrections.length === 0) return warnings;
+    return [
+        ...prefixed("read as in 0.2.0; the option strict: true rejects this: ", errors),
+        ...prefixed("read as in 0.2.0; the corrected reading (option strict: true) ", corrections),
+        ...prefixed("with strict: true, ", warnings),
+    ];
+}
+
+/** An edit that 0.2.0 would reject switches the whole file to the strict reading. That must not destroy an unrelated node. */
+function checkSwitchToStrict(name: string, legacy: Reading, strict: Reading): Diagnostic[] {
+    const corrections = prefixed(
+        "this file requires the corrected reading (option strict: true); compared with 0.2.0 that ",
+        correctionsOf(legacy, strict),
+    );
+    const destructive = corrections.filter(({ isDestructive }) => isDestructive);
+    if (destructive.length === 0) return corrections;
+    throw invalidFile(
+        name,
+        destructive,
+        "Pass { strict: true } to hostsFromFile. If the stack already has these nodes, review `pulumi preview` first.",
     );
 }
 
-/** `cluster.controllers[0].host` and `labels["a b"]` as steps. */
-function stepsOf(property: string): Path {
-    const steps = property.matchAll(/\[(?<index>\d+)\]|\["(?<key>[^"]*)"\]|(?<name>[^.[\]]+)/g);
-    return [...steps].map(({ groups = {} }) =>
-        groups["index"] === undefined ? (groups["key"] ?? groups["name"] ?? "") : Number(groups["index"]),
-    );
+function prefixed<T extends Diagnostic>(prefix: string, diagnostics: readonly T[]): T[] {
+    return diagnostics.map((diagnostic) => ({ ...diagnostic, message: prefix + diagnostic.message }));
 }

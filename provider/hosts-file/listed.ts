@@ -1,35 +1,57 @@
-import { isDeepStrictEqual } from "node:util";
+import type { FoundFile } from "../adapters/local/find-files";
 import type { Path } from "../adapters/local/yaml-text";
 import type { Bag } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 
-/** A host as a file lists it, in the words of this package. */
+/** A host entry of any format, translated to node inputs. */
 export interface ListedHost {
-    /** Where in the file. */
+    /** The entry in the file. */
     readonly at: Path;
     readonly kind: NodeKind;
-    /** Of its resource; undefined: the host's own. */
-    readonly name: unknown;
-    /** Inputs of its node without `cluster`. In a login, `keyPath` may stand for the `privateKey` that is in that file. */
+    /** The resource name, if the file gives one. */
+    readonly name: string | undefined;
+    /** Without `cluster`. Local paths are as written, and a connection may have `keyPath` instead of `privateKey`. */
     readonly inputs: Bag;
-    /** What is said of it that no input has, a sentence each. */
-    readonly left: readonly string[];
 }
 
-/** What a file of hosts says, whoever's words it has. */
 export interface Listed {
-    /** As a node's input `cluster`; where it names no controllers, they are those of the file. */
+    /** The input `cluster`, as far as the file specifies it. */
     readonly cluster: Bag;
     readonly hosts: readonly ListedHost[];
-    /** What is said of the cluster that no input has, a sentence each. */
-    readonly left: readonly string[];
+    /** Where in the file an input of a host may come from, the most likely field first. */
+    readonly originsOf: (host: Path, input: Path) => readonly Path[];
+    /** Whether `k0s.localPath` is relative to the file. Otherwise it is relative to the Pulumi project. */
+    readonly resolvesBinaryPath: boolean;
 }
 
-/** As `cluster.controllers` lists them: who has the shared login is named by the address alone. */
-export function controllersAmong(hosts: readonly ListedHost[], shared: unknown): unknown[] {
-    return hosts
-        .filter(({ kind }) => kind === "controller")
-        .map(({ inputs: { host, connection } }) =>
-            isDeepStrictEqual(connection, shared) ? host : { host, connection },
-        );
+/** A node as a program would declare it. */
+export interface DescribedNode {
+    readonly kind: NodeKind;
+    /** The resource name. */
+    readonly name: string;
+    /** The resource arguments, including private keys, without defaults. */
+    readonly args: Bag & { readonly host: string };
+}
+
+/** Access to the local files that a hosts file refers to. Paths are given as written in it. */
+export interface LocalFiles {
+    /** Returns a private key, or undefined if keys are not needed. Throws if the file is unreadable. */
+    readonly readKey: (path: string) => string | undefined;
+    readonly pathOf: (path: string) => string;
+    readonly findFiles?: (base: string, pattern: string) => readonly FoundFile[] | undefined;
+}
+
+/** The value at a path, or undefined. */
+export function valueAt(value: unknown, path: Path): unknown {
+    return path.reduce<unknown>(
+        (inner, step) =>
+            typeof inner === "object" && inner !== null && Object.hasOwn(inner, step)
+                ? (inner as Bag)[step]
+                : undefined,
+        value,
+    );
+}
+
+export function nonEmpty<T extends object>(collection: T): T | undefined {
+    return Object.keys(collection).length === 0 ? undefined : collection;
 }

@@ -1,27 +1,51 @@
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { findFiles } from "../adapters/local/find-files";
 import { LocalFileError, messageOf } from "../basics/errors";
-import { type HostsFile, readHostsFile } from ".";
+import { type HostsFile, MAX_BYTES, readHostsFile, type ReadOptions } from ".";
 
-/**
- * Reads a file of hosts and the keys that it names. Paths in it count from the file's folder, `~/` is home. `withKeys`: false where
- * nobody logs in.
- */
-export function hostsIn(path: string, { withKeys = true }: { readonly withKeys?: boolean } = {}): HostsFile {
-    const pathOf = (named: string): string => pathFrom(path, named);
-    const readKey = (key: string): string | undefined => (withKeys ? readFileSync(pathOf(key), "utf8") : undefined);
-    return readHostsFile(textOf(path), { name: basename(path), readKey, pathOf });
+export { formatWarnings } from ".";
+
+/** Reads a hosts file and, unless `deferred` is set, its private keys. Paths in it are relative to its directory, or start with `~/`. */
+export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
+    const pathOf = (named: string): string =>
+        named.startsWith("~/") ? join(homedir(), named.slice(2)) : resolve(dirname(path), named);
+    return readHostsFile(readUpTo(path, MAX_BYTES + 1), {
+        environment: process.env,
+        ...options,
+        name: basename(path),
+        pathOf,
+        readKey: memoized((key: string) => (options.deferred === true ? undefined : readFileSync(pathOf(key), "utf8"))),
+        findFiles: memoized((base: string, pattern: string) => findFiles(pathOf(base), pattern)),
+    });
 }
 
-function textOf(path: string): string {
+/** Also works for a pipe, whose size is not known in advance. */
+function readUpTo(path: string, limit: number): Buffer {
+    let file: number | undefined;
     try {
-        return readFileSync(path, "utf8");
+        file = openSync(path, "r");
+        const buffer = Buffer.alloc(limit);
+        let length = 0;
+        while (length < limit) {
+            const count = readSync(file, buffer, length, limit - length, null);
+            if (count === 0) break;
+            length += count;
+        }
+        return buffer.subarray(0, length);
     } catch (cause) {
         throw new LocalFileError({ stage: `reading ${path}`, what: messageOf(cause), cause });
+    } finally {
+        if (file !== undefined) closeSync(file);
     }
 }
 
-function pathFrom(file: string, named: string): string {
-    return named.startsWith("~/") ? join(homedir(), named.slice(2)) : resolve(dirname(file), named);
+function memoized<Args extends string[], T>(compute: (...args: Args) => T): (...args: Args) => T {
+    const results = new Map<string, T>();
+    return (...args) => {
+        const key = JSON.stringify(args);
+        if (!results.has(key)) results.set(key, compute(...args));
+        return results.get(key) as T;
+    };
 }

@@ -22,7 +22,7 @@ export function hostsSchema(): JsonSchema {
     const { required: _, ...clusterSchema } = cluster?.shape.schema ?? {};
     return withKeyPaths({
         $schema: "http://json-schema.org/draft-07/schema#",
-        title: "hosts.yaml of pulumi-mke",
+        title: "pulumi-mke hosts.yaml",
         type: "object",
         additionalProperties: false,
         properties: {

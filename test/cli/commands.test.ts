@@ -42,7 +42,7 @@ describe("pulumi-mke", function () {
         for (const args of [[], ["inspekt"], ["inspect", "--jsn"], ["explain", "nothing"], ["backup"]]) {
             const { code, stdout, stderr } = await pulumiMke(args);
             assert.deepEqual([code, stdout], [4, ""], args.join(" "));
-            assert.match(stderr, /^pulumi-mke: .*\(see pulumi-mke --help\)\n$/s);
+            assert.match(stderr, /^pulumi-mke: .*\(see npx --no-install pulumi-mke --help\)\n$/s);
         }
         const { code, stderr } = await pulumiMke(["inspect", folder.file("nowhere.yaml")]);
         assert.equal(code, 4);
@@ -78,10 +78,16 @@ describe("pulumi-mke", function () {
         }
         assert.deepEqual(complaintsAbout(programs), []);
         const [k0sctl = "", mke4 = ""] = programs.values();
-        assert.match(k0sctl, /^\/\/ hooks are other ones here: .*\nnew mke\.MkeControllerNode\("c1", \{$/m);
-        assert.match(k0sctl, /^\/\/ k0sctl\.yaml: dynamicConfig stays as it is in the cluster\.$/m);
+        assert.match(
+            k0sctl,
+            /^\/\/ k0sctl\.yaml:8:7: hooks are not converted: .*\nnew mke\.MkeControllerNode\("c1", \{$/m,
+        );
+        assert.match(
+            k0sctl,
+            /^\/\/ k0sctl\.yaml:15:33: dynamicConfig is not converted: the cluster keeps its current setting$/m,
+        );
         assert.match(k0sctl, /^new mke\.MkeWorkerNode\("w1", \{\n(?: .*\n)* +labels: \{\n +zone: "a",$/m);
-        assert.match(mke4, /^\/\/ mke4\.yaml: apiServer: what is no host is still applied by mkectl\.$/m);
+        assert.match(mke4, /^\/\/ mke4\.yaml:8:3: apiServer: not converted; mkectl still applies these settings$/m);
     });
 
     describe("on a cluster", () => {

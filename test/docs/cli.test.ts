@@ -12,6 +12,7 @@ import { blocksOf, programsOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
 const PAGE = "docs/cli.md";
+const FILES_PAGE = "docs/hosts-files.md";
 
 /** The compiler asks for each field. */
 const FIELDS: Readonly<Record<keyof HostReport, true>> = {
@@ -20,17 +21,17 @@ const FIELDS: Readonly<Record<keyof HostReport, true>> = {
     ...{ create: true, update: true, delete: true },
 };
 
-describe("docs/cli.md", function () {
+describe("docs/cli.md and docs/hosts-files.md", function () {
     this.timeout("2m");
     const folder = new HostsFolder();
     after(() => folder.remove());
 
     it("has a program that the compiler accepts, and a file that it reads", () => {
-        const [program = "", ...others] = programsOf(PAGE);
+        const [program = "", ...others] = programsOf(FILES_PAGE);
         assert.deepEqual(others, []);
         assert.deepEqual(complaintsAbout(new Map([["hosts-file.ts", program]])), []);
 
-        const [file = ""] = blocksOf(PAGE, /^yaml$/);
+        const [file = ""] = blocksOf(FILES_PAGE, /^yaml$/);
         const key = newSshKey();
         writeFileSync(folder.file("id"), key);
         writeFileSync(folder.file("hosts.yaml"), file.replace("~/.ssh/id_ed25519", "id"));
@@ -49,7 +50,7 @@ describe("docs/cli.md", function () {
 
     it("describes each field of a host in the answer as JSON", () => {
         const text = readFileSync(join(root, PAGE), "utf8");
-        const section = text.slice(text.indexOf("### `--json`"), text.indexOf("## `hosts.yaml`"));
+        const section = text.slice(text.indexOf("### `--json`"), text.indexOf("### `--html`"));
         const known = Object.keys(FIELDS).filter((name) => !section.includes(`\`${name}\``));
         assert.deepEqual(known, []);
     });

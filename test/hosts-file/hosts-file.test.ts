@@ -13,7 +13,8 @@ function read(text: string): HostsFile {
         if (path === "missing") throw Object.assign(new Error("no such file"), { code: "ENOENT" });
         return KEY;
     };
-    return readHostsFile(text, { name: "hosts.yaml", readKey, pathOf: (path) => `/here/${path}` });
+    const findFiles = (base: string) => [{ path: base === "plugins/" ? "cni" : "", mode: 0o755 }];
+    return readHostsFile(text, { name: "hosts.yaml", readKey, findFiles, pathOf: (path) => `/here/${path}` });
 }
 
 /** Places and words of all that is wrong. */
@@ -97,7 +98,7 @@ describe("a file of hosts", () => {
     });
 
     it("may be k0sctl's, whose words become inputs or are left with a reason", () => {
-        const { nodes, listed } = read(K0SCTL);
+        const { nodes, warnings } = read(K0SCTL);
         const [c1, w1] = nodes;
         assert.deepEqual(
             [c1?.args["labels"], c1?.args["installFlags"], c1?.args["k0s"]],
@@ -105,25 +106,27 @@ describe("a file of hosts", () => {
         );
         assert.deepEqual(w1?.args["connection"], { port: 2222, proxy: { host: "jump", privateKey: KEY } });
         assert.deepEqual([w1.name, w1.args["nodeName"], w1.args["installFlags"]], ["w1", "w1", ["--no-taints"]]);
-        assert.match(listed.hosts[0]?.left.join() ?? "", /^uploadBinary is not needed/);
+        const onLine = (line: number): string =>
+            warnings
+                .filter((one) => one.line === line)
+                .map(({ message }) => message)
+                .join();
+        assert.match(onLine(9), /^uploadBinary is not needed/);
         assert.deepEqual(w1.args["environment"], { HTTP_PROXY: "http://proxy" });
         assert.deepEqual(w1.args["files"], {
             "/var/lib/k0s/images/bundle.tar": { source: "/here/images/bundle.tar", mode: "0644" },
             "/etc/app.conf": { content: "a=1", mode: "0644", owner: "app" },
+            "/opt/cni": { source: "/here/plugins/cni", mode: "0755" },
         });
-        const [hooks = "", ...files] = listed.hosts[1]?.left ?? [];
-        assert.match(hooks, /^hooks /);
-        assert.deepEqual(
-            files.map(
-                (sentence) => /^files: (\S+) (gets|is fetched|stands for several|lies in a home)/.exec(sentence)?.[1],
-            ),
-            ["/etc/app.conf", "https://example.com/a", "plugins/*", "a"],
-        );
-        assert.match(listed.left.join(), /^config is on the controllers already/);
+        assert.match(onLine(15), /^hooks /);
+        assert.match(onLine(18), /^files: \/etc\/app.conf gets mode 0644/);
+        assert.match(onLine(19), /^files: https:\/\/example.com\/a is skipped/);
+        assert.match(onLine(21), /^files: a is skipped .* not an absolute path/);
+        assert.match(onLine(22), /^config is not converted/);
     });
 
     it("may be mkectl's", () => {
-        const { nodes, listed } = read(MKE4);
+        const { nodes, warnings } = read(MKE4);
         assert.deepEqual(
             nodes.map(({ kind, args }) => [kind, args.host]),
             [
@@ -131,12 +134,15 @@ describe("a file of hosts", () => {
                 ["worker", "10.0.0.21"],
             ],
         );
-        assert.deepEqual(listed.left, ["apiServer: what is no host is still applied by mkectl"]);
+        assert.deepEqual(
+            warnings.map(({ message }) => message),
+            ["apiServer: not converted; mkectl still applies these settings"],
+        );
     });
 
     const wrong: readonly (readonly [what: string, text: string, mistakes: readonly RegExp[]])[] = [
         ["no YAML", "controllers:\n  - [10.0.0.1\n", [/^hosts\.yaml:\d+:\d+: \w/]],
-        ["nothing", "", [/^hosts\.yaml:1:1: it lists no hosts$/]],
+        ["nothing", "", [/^hosts\.yaml:1:1: the file lists no hosts$/]],
         [
             "no such section",
             "controler:\n  - 10.0.0.1\n",
@@ -154,12 +160,12 @@ describe("a file of hosts", () => {
         [
             "a host twice",
             "controllers: [10.0.0.1]\nworkers:\n  - 10.0.0.1\n",
-            [/^hosts\.yaml:3:5: host is that of another/],
+            [/^hosts\.yaml:3:5: host is already listed on line 1/],
         ],
         [
             "a key that is not there",
             "connection:\n  keyPath: missing\ncontrollers: [10.0.0.1]\n",
-            [/^hosts\.yaml:2:3: keyPath cannot be read: ENOENT$/],
+            [/^hosts\.yaml:2:3: keyPath cannot be read: ENOENT \(missing\)$/],
         ],
         [
             "a wrong port in k0sctl's words",

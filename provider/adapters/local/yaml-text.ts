@@ -1,5 +1,16 @@
-import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, type Document, YAMLParseError } from "yaml";
+import {
+    isMap,
+    isNode,
+    isScalar,
+    isSeq,
+    LineCounter,
+    type Document,
+    type Pair,
+    type YAMLMap,
+    YAMLParseError,
+} from "yaml";
 import { yamlDocuments } from "../yaml-documents";
+import { inlineAliases, isMergeKey, mergeSources } from "./yaml-aliases";
 
 /** Counted from 1, as editors do. */
 export interface Place {
@@ -13,6 +24,8 @@ export type Path = readonly (string | number)[];
 /** One document of a text that people write. */
 export interface YamlDocument {
     readonly value: unknown;
+    /** The same with every scalar except null as the string that was written: `0644` is "0644", `1.10` is "1.10". */
+    readonly verbatim: unknown;
     /** Of what the path leads to, or of the last part of the way that is there. */
     readonly placeOf: (path: Path) => Place;
 }
@@ -35,10 +48,13 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
         return { line: Math.max(line, 1), column: Math.max(col, 1) };
     };
     try {
-        return yamlDocuments(text, { lineCounter: lines, merge: true }).map((document) => {
+        return yamlDocuments(text, { lineCounter: lines, merge: true, uniqueKeys: false }).map((document) => {
             const [error] = document.errors;
             if (error !== undefined) throw error;
-            return { value: valueOf(document), placeOf: (path) => placeAt(offsetOf(document, path)) };
+            inlineAliases(document);
+            const value = valueOf(document);
+            restoreSpelling(document.contents);
+            return { value, verbatim: valueOf(document), placeOf: (path) => placeAt(offsetOf(document, path)) };
         });
     } catch (error) {
         if (!(error instanceof YAMLParseError)) throw error;
@@ -46,12 +62,17 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
     }
 }
 
-/** Aliases are followed here; what is wrong with them is none of the document's errors. */
+function restoreSpelling(node: unknown): void {
+    if (isSeq(node)) node.items.forEach(restoreSpelling);
+    else if (isMap(node)) node.items.forEach(({ key, value }) => [key, value].forEach(restoreSpelling));
+    else if (isScalar(node) && node.value !== null && !isMergeKey(node)) node.value = node.source;
+}
+
 function valueOf(document: Document): unknown {
     try {
         return document.toJS();
     } catch {
-        const what = "An alias (*) or a merge (<<) leads to nothing that fits, or there are too many of them";
+        const what = "A tag (!!) or a merge (<<) cannot be resolved";
         throw new YAMLParseError([0, 0], "BAD_ALIAS", what);
     }
 }
@@ -61,12 +82,11 @@ function wordsOf(message: string): string {
 }
 
 function offsetOf(document: Document, path: Path): number {
-    let offset = 0;
+    let offset = startOf(document.contents) ?? 0;
     let node: unknown = document.contents;
     for (const step of path) {
-        if (isAlias(node)) node = node.resolve(document);
         if (isMap(node)) {
-            const pair = node.items.find(({ key }) => (isScalar(key) ? key.value : key) === step);
+            const pair = pairsOf(node).get(step);
             if (pair === undefined) return offset;
             offset = startOf(pair.key) ?? offset;
             node = pair.value;
@@ -76,6 +96,19 @@ function offsetOf(document: Document, path: Path): number {
         } else return offset;
     }
     return offset;
+}
+
+const pairIndexes = new WeakMap<YAMLMap, ReadonlyMap<unknown, Pair>>();
+
+/** The entries of a map by key, merged entries included. */
+function pairsOf(map: YAMLMap): ReadonlyMap<unknown, Pair> {
+    const known = pairIndexes.get(map);
+    if (known !== undefined) return known;
+    const sources = map.items.flatMap(({ key, value }) => (isMergeKey(key) ? mergeSources(value) : []));
+    const pairs = new Map(sources.reverse().flatMap((source) => (isMap(source) ? [...pairsOf(source)] : [])));
+    for (const pair of map.items) if (isScalar(pair.key)) pairs.set(pair.key.value, pair);
+    pairIndexes.set(map, pairs);
+    return pairs;
 }
 
 function startOf(node: unknown): number | undefined {

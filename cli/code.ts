@@ -1,0 +1,46 @@
+/** Builds TypeScript source. Text from a file can enter it only as an escaped string or a one-line comment. */
+import { singleLine } from "../provider/basics/single-line";
+import { isBag } from "../provider/model/bag";
+
+class Code {
+    constructor(readonly source: string) {}
+}
+
+export type { Code };
+
+export function isCode(value: unknown): value is Code {
+    return value instanceof Code;
+}
+
+/** A template of source text. Interpolated values become literals, unless they are already code. */
+export function code(template: TemplateStringsArray, ...values: readonly unknown[]): Code {
+    return new Code(String.raw(template, ...values.map(literal)));
+}
+
+export function comment(text: string): Code {
+    return new Code(`// ${singleLine(text)}`);
+}
+
+/** `object.name`, or `object["name"]` if the name is not an identifier. */
+export function property(object: Code, name: string): Code {
+    return IDENTIFIER.test(name) ? new Code(`${object.source}.${name}`) : code`${object}[${name}]`;
+}
+
+const IDENTIFIER = /^[A-Za-z_]\w*$/;
+
+function literal(value: unknown): string {
+    if (isCode(value)) return value.source;
+    if (Array.isArray(value)) return `[${value.map(literal).join(", ")}]`;
+    if (!isBag(value)) return singleLine(JSON.stringify(value));
+    const fields = Object.entries(value)
+        .filter(([, field]) => field !== undefined)
+        .map(([name, field]) => `\n${fieldFor(name, field)},`);
+    return fields.length === 0 ? "{}" : `{${fields.join("").replaceAll("\n", "\n    ")}\n}`;
+}
+
+function fieldFor(name: string, value: unknown): string {
+    // As a plain key, this name would set the object's prototype.
+    if (name === "__proto__") return `[${literal(name)}]: ${literal(value)}`;
+    if (!IDENTIFIER.test(name)) return `${literal(name)}: ${literal(value)}`;
+    return isCode(value) && value.source === name ? name : `${name}: ${literal(value)}`;
+}

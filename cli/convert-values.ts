@@ -1,0 +1,113 @@
+import { isAbsolute } from "node:path";
+import type { Variable, Variables } from "../provider/hosts-file";
+import { isBag } from "../provider/model/bag";
+import { type Code, code, comment, isCode, property } from "./code";
+
+type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset";
+
+/** What the reader does to the value of a field, repeated in the program for a value that comes from the environment. */
+const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) => Code])[] = [
+    [/(^|\.)connection\.(proxy\.)?port$/, (value) => code`Number(${value})`],
+    [/^k0s\.version$/, (value) => code`${value}.replace(/^(?=\d)/, "v")`],
+    [/^nodeName$/, (value) => code`${value}.toLowerCase()`],
+    [/^(dataDir|kubeletRootDir)$/, (value) => code`${value}.replace(/\/+$/, "")`],
+];
+
+/** Inputs that hold arbitrary JSON. Everywhere else null means "not set". */
+const FREE_FORM = /^(k0sConfig|triggers)$/;
+
+/** Builds the expressions for local files and environment variables, and tracks the imports and helpers they need. */
+export class Expressions {
+    private readonly used = new Set<Helper>();
+
+    constructor(
+        private readonly variables: Variables,
+        private readonly directory: string,
+    ) {}
+
+    readonly key = (path: string): Code => this.using(["readFileSync"], code`readFileSync(${this.path(path)}, "utf8")`);
+
+    readonly path = (path: string): Code => {
+        if (isAbsolute(path)) return this.text(path);
+        if (path.startsWith("~/"))
+            return this.using(["join", "homedir"], code`join(homedir(), ${this.text(path.slice(2))})`);
+        if (typeof this.variables.partsOf(path)[0] === "object") {
+            return this.using(
+                ["localPath", "join", "homedir", "resolve", "baseDir"],
+                code`localPath(${this.text(path)})`,
+            );
+        }
+        return this.using(["resolve", "baseDir"], code`resolve(baseDir, ${this.text(path)})`);
+    };
+
+    /** The value with `process.env` references for its variables. `field`: its dotted path in the inputs. */
+    value(value: unknown, field = ""): unknown {
+        if (isCode(value) || FREE_FORM.test(field)) return value;
+        if (Array.isArray(value)) return value.map((item) => this.value(item, field));
+        if (isBag(value)) {
+            const entries = Object.entries(value).filter(([, item]) => item !== null);
+            return Object.fromEntries(
+                entries.map(([name, item]) => [name, this.value(item, field === "" ? name : `${field}.${name}`)]),
+            );
+        }
+        if (typeof value !== "string" || this.variables.usedIn(value).length === 0) return value;
+        const text = this.text(value);
+        return NORMALIZERS.find(([pattern]) => pattern.test(field))?.[1](text) ?? text;
+    }
+
+    /** The imports and helpers for the expressions built so far. */
+    preamble(): Code[] {
+        const ifUsed = (helper: Helper, ...lines: Code[]): Code[] => (this.used.has(helper) ? lines : []);
+        const fromPath = [...ifUsed("join", code`join`), ...ifUsed("resolve", code`resolve`)];
+        return [
+            ...ifUsed("readFileSync", code`import { readFileSync } from "node:fs";`),
+            ...ifUsed("homedir", code`import { homedir } from "node:os";`),
+            ...(fromPath.length === 0
+                ? []
+                : [code`import { ${fromPath.reduce((a, b) => code`${a}, ${b}`)} } from "node:path";`]),
+            code`import * as mke from "pulumi-mke";`,
+            ...ifUsed(
+                "baseDir",
+                code``,
+                comment("The directory of the converted file. Change it if the files move."),
+                code`const baseDir = ${this.directory};`,
+            ),
+            ...ifUsed(
+                "localPath",
+                code`const localPath = (path: string) => (path.startsWith("~/") ? join(homedir(), path.slice(2)) : resolve(baseDir, path));`,
+            ),
+            ...ifUsed(
+                "unset",
+                code``,
+                code`function unset(name: string): never {`,
+                code`    throw new Error("The environment variable " + name + " is not set");`,
+                code`}`,
+            ),
+        ];
+    }
+
+    private text(text: string): Code {
+        const [first = code`""`, ...rest] = this.variables.partsOf(text).map((part) => this.part(part));
+        return rest.length === 0 ? first : code`(${rest.reduce((sum, part) => code`${sum} + ${part}`, first)})`;
+    }
+
+    private part(part: string | Variable): Code {
+        if (typeof part === "string") return code`${part}`;
+        const value = property(code`process.env`, part.name);
+        switch (part.useWord) {
+            case "never":
+                return this.using(["unset"], code`(${value} ?? unset(${part.name}))`);
+            case "if-unset":
+                return code`(${value} ?? ${this.part(part.word)})`;
+            case "if-empty":
+                return code`(${value} || ${this.part(part.word)})`;
+            case "if-set":
+                return code`(${value} === undefined ? "" : ${this.part(part.word)})`;
+        }
+    }
+
+    private using(helpers: readonly Helper[], expression: Code): Code {
+        helpers.forEach((helper) => this.used.add(helper));
+        return expression;
+    }
+}

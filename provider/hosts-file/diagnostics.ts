@@ -1,0 +1,78 @@
+import type { Path, Place, YamlDocument } from "../adapters/local/yaml-text";
+import { InputError } from "../basics/errors";
+import { singleLine } from "../basics/single-line";
+import { counted, shortList } from "../basics/text";
+
+export interface Diagnostic extends Place {
+    readonly message: string;
+    /** The field it is about; empty for the file as a whole. */
+    readonly path: Path;
+}
+
+/** Reports on the fields of one YAML document. */
+export interface Reporter {
+    readonly error: (path: Path, message: string) => void;
+    readonly warn: (path: Path, message: string) => void;
+}
+
+export const FILE_START: Place = { line: 1, column: 1 };
+
+/** An error message shows no more lines of output than this. */
+const ERRORS_SHOWN = 12;
+
+/** The errors and warnings of one reading of a file. */
+export class Diagnostics {
+    readonly errors: Diagnostic[] = [];
+    readonly warnings: Diagnostic[] = [];
+
+    errorAt(place: Place, message: string): void {
+        this.errors.push({ ...place, message, path: [] });
+    }
+
+    warnAt(place: Place, message: string): void {
+        this.warnings.push({ ...place, message, path: [] });
+    }
+
+    /** `display` is applied to each message. */
+    reporterFor({ placeOf }: YamlDocument, display = (message: string): string => message): Reporter {
+        const into =
+            (list: Diagnostic[]) =>
+            (path: Path, message: string): void => {
+                list.push({ ...placeOf(path), message: display(message), path });
+            };
+        return { error: into(this.errors), warn: into(this.warnings) };
+    }
+}
+
+export function formatDiagnostic(file: string, { line, column, message }: Diagnostic): string {
+    return singleLine(`${file}:${line}:${column}: ${message}`);
+}
+
+/** One line per distinct message, so that a field set on every host is reported once. */
+export function formatWarnings(file: string, warnings: readonly Diagnostic[]): string[] {
+    const groups = new Map<string, { readonly first: Diagnostic; readonly lines: Set<string> }>();
+    for (const warning of inFileOrder(warnings)) {
+        const group = groups.get(warning.message) ?? { first: warning, lines: new Set() };
+        if (warning.line !== group.first.line) group.lines.add(String(warning.line));
+        groups.set(warning.message, group);
+    }
+    return [...groups.values()].map(
+        ({ first, lines }) =>
+            formatDiagnostic(file, first) + (lines.size === 0 ? "" : ` (also line ${shortList([...lines])})`),
+    );
+}
+
+export function invalidFile(file: string, errors: readonly Diagnostic[], advice = "Correct the file."): InputError {
+    const lines = [...new Set(inFileOrder(errors).map((error) => formatDiagnostic(file, error)))];
+    const shown = lines.length > ERRORS_SHOWN ? `; the first ${ERRORS_SHOWN} are listed` : "";
+    return new InputError({
+        stage: `reading ${file}`,
+        what: `found ${counted(lines.length, "error")}${shown}`,
+        output: lines.slice(0, ERRORS_SHOWN).join("\n"),
+        advice: `${advice} No host was contacted.`,
+    });
+}
+
+function inFileOrder(diagnostics: readonly Diagnostic[]): Diagnostic[] {
+    return diagnostics.toSorted((a, b) => a.line - b.line || a.column - b.column);
+}

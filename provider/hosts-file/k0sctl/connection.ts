@@ -1,0 +1,71 @@
+import { defined } from "../../basics/defined";
+import type { Bag } from "../../model/bag";
+import type { Field } from "./field";
+
+interface Target {
+    readonly host: string | undefined;
+    readonly connection: Bag;
+}
+
+export interface ConnectionOptions {
+    /** Whether the SSH fields may be on the host entry itself, as in mkectl's MKE 3 upgrade file. */
+    readonly allowsFlat: boolean;
+    /** Whether the caller enabled the OpenSSH configuration for all hosts. */
+    readonly usesOpenSsh: boolean;
+}
+
+/** The inputs `host` and `connection` of a host entry. */
+export function readConnection(entry: Field, { allowsFlat, usesOpenSsh }: ConnectionOptions): Target | undefined {
+    const [ssh, openSsh, localhost] = [entry.child("ssh"), entry.child("openSSH"), entry.child("localhost")];
+    const winRm = [entry.child("winRM"), entry.child("winrm")].find(({ isSet }) => isSet);
+    if (winRm !== undefined) winRm.error("Windows hosts (winRM) are not supported");
+    else if ((localhost.isMap ? localhost.child("enabled") : localhost).boolean()) {
+        localhost.error("localhost connections are not supported; use ssh with the machine's address");
+    } else if (ssh.isSet && openSsh.isSet) openSsh.error("openSSH cannot be combined with ssh");
+    else if (openSsh.isSet) return readOpenSsh(openSsh);
+    else if (ssh.isSet) {
+        const target = readSsh(ssh, usesOpenSsh);
+        ssh.rejectRemaining();
+        return target;
+    } else if (allowsFlat && entry.child("address").isSet) return readSsh(entry, usesOpenSsh);
+    else entry.error("ssh.address or openSSH.address is required");
+    return undefined;
+}
+
+function readSsh(ssh: Field, usesOpenSsh: boolean): Target {
+    const { host, connection } = readEndpoint(ssh);
+    const [keyPath, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
+    const bastion = ssh.child("bastion");
+    if (keyPath === undefined && (!usesOpenSsh || bastion.isSet)) {
+        ssh.warn(
+            "keyPath is not set, so the SSH agent or PULUMI_MKE_PRIVATE_KEY is used; " +
+                "~/.ssh/config and the default keys in ~/.ssh are read only with openSSH",
+        );
+    }
+    const jump = bastion.isSet ? readSsh(bastion, false) : undefined;
+    bastion.rejectRemaining();
+    const proxy = jump && { host: jump.host, ...jump.connection };
+    return { host, connection: { ...connection, ...defined({ keyPath, hostKey, proxy }) } };
+}
+
+function readOpenSsh(ssh: Field): Target {
+    const { host, connection } = readEndpoint(ssh);
+    const options = Object.entries(ssh.child("options").textMap() ?? {}).map(
+        ([name, value]) => [name, value.replace(/^(true|on)$/i, "yes").replace(/^(false|off)$/i, "no")] as const,
+    );
+    const openSsh = defined({
+        configFile: ssh.child("configPath").text(),
+        identityFile: ssh.child("keyPath").text(),
+        options: options.length === 0 ? undefined : Object.fromEntries(options),
+    });
+    const multiplexing = ssh.child("disableMultiplexing");
+    if (multiplexing.isSet) multiplexing.warn("disableMultiplexing is ignored: no OpenSSH control socket is used");
+    ssh.rejectRemaining();
+    return { host, connection: { ...connection, openSsh: Object.keys(openSsh).length === 0 ? true : openSsh } };
+}
+
+function readEndpoint(ssh: Field): Target {
+    const host = ssh.child("address").text();
+    if (host === undefined) ssh.error(`${ssh.name}.address is required`);
+    return { host, connection: defined({ user: ssh.child("user").text(), port: ssh.child("port").integer() }) };
+}

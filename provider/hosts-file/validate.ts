@@ -1,0 +1,143 @@
+import type { Path, YamlDocument } from "../adapters/local/yaml-text";
+import { check } from "../inputs/check";
+import type { Problem } from "../inputs/shape";
+import { type Bag, isBag, UNKNOWN } from "../model/bag";
+import type { NodeKind } from "../model/inputs";
+import { clusterOf, type Overrides, withLocalFiles } from "./complete";
+import type { Reporter } from "./diagnostics";
+import { type DescribedNode, type Listed, type ListedHost, type LocalFiles, valueAt } from "./listed";
+import type { Variables } from "./variables";
+
+const MAX_HOSTS = 20_000;
+
+interface Source {
+    readonly document: YamlDocument;
+    readonly report: Reporter;
+    readonly variables?: Variables | undefined;
+}
+
+/** Reports a list of hosts that is empty or over the limit. */
+export function checkHostCount(count: number, report: Reporter): boolean {
+    if (count === 0) report.error([], "the file lists no hosts");
+    if (count > MAX_HOSTS) report.error([], `the file lists ${count} hosts; the limit is ${MAX_HOSTS}`);
+    return count > 0 && count <= MAX_HOSTS;
+}
+
+/** Reads the private keys and checks every node as its resource will, reporting each error at the field that caused it. */
+export function validatedNodes(
+    listed: Listed,
+    { document, report, variables }: Source,
+    options: LocalFiles & Overrides,
+): DescribedNode[] {
+    const locate = (entry: Path, input: Path): Path => fieldFor(listed, document, entry, input);
+    const resolved = withLocalFiles(listed, (entry) => ({
+        path: options.pathOf,
+        key: (path, input) => {
+            try {
+                return options.readKey(path) ?? UNKNOWN;
+            } catch (error) {
+                report.error(locate(entry, input), unreadableKey(path, error));
+                return UNKNOWN;
+            }
+        },
+    }));
+    const isValid = (kind: NodeKind, inputs: Bag, entry: Path): boolean => {
+        const problems = problemsOf(kind, variables === undefined ? inputs : (masked(inputs, variables) as Bag));
+        for (const problem of problems) {
+            const input = stepsOf(problem.property);
+            report.error(
+                locate(entry, input),
+                `${problem.property} ${problem.reason}${hintFor(problem, valueAt(inputs, input))}`,
+            );
+        }
+        return problems.length === 0;
+    };
+    const invalid = resolved.hosts.filter(
+        ({ kind, inputs, at }) => !isValid(kind, { ...inputs, cluster: UNKNOWN }, at),
+    );
+    const cluster = clusterOf(resolved, options);
+    if (Array.isArray(cluster["controllers"]) && cluster["controllers"].length === 0) {
+        report.error(
+            [],
+            "the file lists no controller; add one, or pass its address with --controller (hostsFromFile: the option controllers)",
+        );
+    } else if (invalid.length === 0) {
+        // The cluster repeats the addresses and connections of the hosts, and would repeat their errors.
+        isValid("worker", { host: UNKNOWN, cluster }, []);
+    }
+    for (const [{ at }, first] of duplicates(listed.hosts, ({ inputs }) => inputs["host"])) {
+        const { line } = document.placeOf(locate(first.at, ["host"]));
+        report.error(
+            locate(at, ["host"]),
+            `host is already listed on line ${line}; hosts are identified by address, not by SSH port`,
+        );
+    }
+    return resolved.hosts.map(({ kind, name, inputs }) => {
+        const host = inputs["host"] as string;
+        return { kind, name: name ?? host, args: { ...inputs, host, cluster } };
+    });
+}
+
+export function checkUniqueNames({ hosts }: Listed, { document, report }: Source): void {
+    for (const [host, first] of duplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
+        if (host.inputs["host"] === first.inputs["host"]) continue;
+        report.error([...host.at, "name"], `name is already used on line ${document.placeOf(first.at).line}`);
+    }
+}
+
+export function problemsOf(kind: NodeKind, inputs: Bag): readonly Problem[] {
+    return check(kind, { ...inputs, owner: UNKNOWN }).failures;
+}
+
+/** The field of the file that an input comes from. */
+export function fieldFor({ originsOf }: Listed, { value }: YamlDocument, entry: Path, input: Path): Path {
+    const spellings = [input, input.map((step) => (step === "privateKey" ? "keyPath" : step))];
+    const candidates = spellings.flatMap((spelling) => originsOf(entry, spelling));
+    return candidates.find((path) => valueAt(value, path) !== undefined) ?? candidates[0] ?? entry;
+}
+
+/** Splits `cluster.controllers[0].host` or `labels["a b"]`. */
+export function stepsOf(property: string): Path {
+    const steps = property.matchAll(/\[(?<index>\d+)\]|\["(?<key>[^"]*)"\]|(?<name>[^.[\]]+)/g);
+    return [...steps].map(({ groups = {} }) =>
+        groups["index"] === undefined ? (groups["key"] ?? groups["name"] ?? "") : Number(groups["index"]),
+    );
+}
+
+/** Each host whose key an earlier host has, with that host. */
+function* duplicates(
+    hosts: readonly ListedHost[],
+    keyOf: (host: ListedHost) => unknown,
+): Generator<[ListedHost, ListedHost]> {
+    const seen = new Map<unknown, ListedHost>();
+    for (const host of hosts) {
+        const key = keyOf(host);
+        const first = seen.get(key);
+        if (first !== undefined) yield [host, first];
+        else if (key !== undefined) seen.set(key, host);
+    }
+}
+
+/** A value that depends on a deferred variable is checked when the generated program runs. */
+function masked(value: unknown, variables: Variables): unknown {
+    if (Array.isArray(value)) return value.map((item) => masked(item, variables));
+    if (!isBag(value)) return variables.usedIn(value).length > 0 ? UNKNOWN : value;
+    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, masked(item, variables)]));
+}
+
+function unreadableKey(path: string, error: unknown): string {
+    const { code = "unknown error" } = error as NodeJS.ErrnoException;
+    const mayBeKey = path.length > 150 || /\n|PRIVATE KEY/.test(path);
+    return `keyPath cannot be read: ${code} (${mayBeKey ? "expected a path, not the key itself" : path})`;
+}
+
+/** How to write the value in YAML. */
+function hintFor({ property, reason }: Problem, value: unknown): string {
+    const isBare = typeof value === "number" || typeof value === "boolean";
+    if (isBare && reason.startsWith("must be a string")) return "; put the value in quotes";
+    if (typeof value !== "string") return "";
+    if (/^[^\S\n]|[^\S\n]$/.test(value)) return "; remove the leading or trailing space";
+    if (!reason.startsWith("must be a number")) return "";
+    if (/^\d+$/.test(value)) return "; remove the quotes";
+    return /timeout|period|skew/i.test(property) ? "; give seconds without a unit, such as 300" : "";
+}

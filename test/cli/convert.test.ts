@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join, resolve } from "node:path";
+import { compileFunction } from "node:vm";
+import fc from "fast-check";
+import { after, describe, it } from "mocha";
+import ts from "typescript";
+import { programFor } from "../../cli/convert-program";
+import { readHostsFile, type ReadOptions } from "../../provider/hosts-file";
+import type { Bag } from "../../provider/model/bag";
+import { complaintsAbout } from "../docs/compiler";
+import { k0sctl, KEY, read } from "../hosts-file/files";
+import { HostsFolder, pulumiMke } from "./command";
+
+/** Runs a generated program; returns the arguments of its resources and the key files it read. */
+function execute(program: string, env: Bag = {}): { resources: Bag[]; keys: Set<string> } {
+    const result = { resources: [] as Bag[], keys: new Set<string>() };
+    function Resource(_name: string, { adopt: _, ...args }: Bag): void {
+        result.resources.push(args);
+    }
+    const readFileSync = (path: string): string => {
+        result.keys.add(path);
+        return KEY;
+    };
+    const modules = { MkeControllerNode: Resource, MkeWorkerNode: Resource, readFileSync, homedir, join, resolve };
+    const script = ts.transpile(program, { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 });
+    (compileFunction(script, ["require", "exports", "process"]) as (...args: unknown[]) => void)(
+        () => modules,
+        {},
+        { env },
+    );
+    return result;
+}
+
+const convert = (text: string, options: ReadOptions = {}): string =>
+    programFor(read(text, { ...options, deferred: true }), "/here");
+const argumentsIn = (text: string, options?: ReadOptions): Bag[] => read(text, options).nodes.map(({ args }) => args);
+
+const WITH_VARIABLES =
+    k0sctl(
+        "role: controller, ssh: { address: ${FIRST:-c1}, port: $PORT, keyPath: $KEY }, dataDir: $DIR",
+        'role: worker, hostname: $NAME, ssh: { address: w1 }, environment: { A: "$$ $TOKEN ${U-$DIR}${DIR+x}" }, ' +
+            'installFlags: ["--labels a=$TOKEN", "$FLAG", "--kubelet-extra-args=--a $FLAG"]',
+    ) + "  k0s: { version: $VERSION }";
+
+describe("the program that convert prints", function () {
+    this.timeout("2m");
+    const folder = new HostsFolder();
+    after(() => folder.remove());
+
+    it("keeps any text from the file as text", () => {
+        const pieces = fc.constantFrom(
+            "`",
+            "${fail()}",
+            '"',
+            "'",
+            "\\",
+            "\n",
+            "\r",
+            "\u2028",
+            "\u2029",
+            "*/",
+            "$&",
+            ";fail();",
+            "😀",
+        );
+        const texts = fc.array(pieces, { minLength: 1 }).map((parts) => `a${parts.join("")}`);
+        const property = fc.property(texts, (text) => {
+            const files = [
+                { data: text, dst: "/a" },
+                { src: `https://example.org/${text}`, dst: "/b" },
+            ];
+            const hosts = [{ role: "controller", ssh: { address: "c1", keyPath: `~/${text}` }, files }];
+            const foreign = JSON.stringify({ hosts, [text]: 1 }).replaceAll("$", () => "$$");
+            const own = JSON.stringify({
+                controllers: [{ host: "c1", name: text, triggers: [{ [text]: text, ["__proto__"]: null }] }],
+            });
+            for (const content of [foreign, own]) {
+                const file = readHostsFile(content, { name: text, deferred: true, readKey: () => KEY, pathOf: String });
+                const { resources, keys } = execute(programFor(file, "/here"));
+                assert.deepEqual(resources, argumentsIn(content));
+                assert.deepEqual([...keys], content === own ? [] : [join(homedir(), text)]);
+            }
+        });
+        fc.assert(property, { seed: 23, numRuns: 40 });
+    });
+
+    it("looks variables up when it runs, with the same result as the reader", () => {
+        const environment = {
+            PORT: "2222",
+            KEY: "id",
+            DIR: "/srv/k0s/",
+            NAME: "Node7",
+            TOKEN: "hunter2",
+            FLAG: "--debug",
+            VERSION: "1.36.3",
+        };
+        const program = convert(WITH_VARIABLES, { environment });
+        assert.equal(program, convert(WITH_VARIABLES));
+        assert.deepEqual(execute(program, environment), {
+            resources: argumentsIn(WITH_VARIABLES, { environment }),
+            keys: new Set(["/here/id"]),
+        });
+        assert.throws(() => execute(program, { ...environment, TOKEN: undefined }), /TOKEN is not set/);
+    });
+
+    it("compiles with variables and null values @long", () => {
+        const programs = {
+            "variables.ts": convert(WITH_VARIABLES),
+            "null.ts": convert("controllers: [{ host: a, connection: { keyPath: , user: } }]"),
+        };
+        assert.deepEqual(complaintsAbout(new Map(Object.entries(programs))), []);
+    });
+
+    it("keeps cluster and mke.keyPath as given", () => {
+        const text =
+            "cluster: { controllers: [c1], connection: { user: admin } }\nworkers: [{ host: w1, mke: { keyPath: /k } }]";
+        assert.deepEqual(execute(convert(text)).resources, argumentsIn(text));
+    });
+
+    it("does not generate a name that the file uses", () => {
+        assert.deepEqual(convert("controllers: [a, { host: b, name: c1 }]").match(/(?<=Node\(")\w+/g), ["c2", "c1"]);
+    });
+
+    it("applies --controller and --ssh-config", async () => {
+        const path = folder.file("hosts.yaml");
+        writeFileSync(path, "hosts: [{ role: worker, ssh: { address: w1 } }]");
+        const { stdout } = await pulumiMke(["convert", "--controller", "c1", path, "--ssh-config", "config"]);
+        const connection = { openSsh: { configFile: resolve("config") } };
+        assert.deepEqual(execute(stdout).resources, [
+            { host: "w1", connection, cluster: { controllers: ["c1"], connection } },
+        ]);
+    });
+});
