@@ -5,6 +5,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
 import { copyProgram } from "./copying";
+import { readHostsFiles } from "./hosts-file";
 import { adoptNodes, readNodes } from "./nodes";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
@@ -24,6 +25,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
     adopt: (options) => atEachSize(options, [300], adoptNodes),
     copy: copyProgram,
+    files: async () => readHostsFiles(),
     real: async () => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
