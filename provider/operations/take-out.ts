@@ -4,6 +4,7 @@ import type { Refusal } from "../decide/plans/refusal";
 import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
 import type { Operation } from "../stages/operation";
+import { requireResettable } from "../stages/service/reset-scope";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
 import { operationOf, withHost, type Way } from "./under-lock";
@@ -21,6 +22,7 @@ export async function takeOut(
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
     const operation = { ...operationOf(node, way, situation, outs), isRepair, presumedDead: outs.presumedDead };
     const host = plan.touchesHost ? withHost(operation, session, situation) : undefined;
+    if (host !== undefined && plan.steps.machine !== "none") await requireResettable(host);
     node.progress.begun = true;
     const removal = { ...plan, host, recordAs };
     await (operation.kind === "worker" ? removeWorker(operation, removal) : removeController(operation, removal));

@@ -51,6 +51,32 @@ describe("files in the directories that a reset empties", function () {
         assert.deepEqual(preserved(c1), ["audit.log", "encryption.cfg"]);
     });
 
+    it("refuses a removal before any change if files cannot be preserved", async () => {
+        world = await World.start(["w1"]);
+        const { id, outs } = await world.create("w1");
+        const w1 = world.sim.find("w1");
+        w1.files.write(`${DATA}/customers.db`, "data");
+        w1.files.write(PRESERVE_DIRECTORY, "");
+        const before = world.snapshot();
+        await assert.rejects(worker.delete(id, outs), { topic: "directories", message: /customers\.db/ });
+        assert.deepEqual(world.snapshot(), before);
+        w1.files.remove(PRESERVE_DIRECTORY);
+        await worker.delete(id, outs);
+        assert.deepEqual(preserved(w1), ["customers.db"]);
+    });
+
+    it("rebuilds a controller that has unknown files, and preserves them", async () => {
+        world = await World.start(["c2", "c3"]);
+        const created = await world.create("c3");
+        const c3 = world.sim.find("c3");
+        c3.stopService();
+        c3.files.removeTree(`${DATA}/etcd`);
+        c3.files.write(`${DATA}/customers.db`, "data");
+        await world.rest();
+        const outs = await world.update("c3", created.id, await world.refresh("c3", created));
+        assert.deepEqual([outs["status"], preserved(c3)], ["ready", ["customers.db"]]);
+    });
+
     it("follows an adopted worker's flags, and preserves a file that appears during the removal", async () => {
         world = await World.start([]);
         const { sim } = world;
