@@ -26,7 +26,7 @@ export interface K0sArgs {
 export interface DrainArgs {
     /** False: the node is neither cordoned nor drained before it is removed. Default true. */
     enabled?: Input<boolean>;
-    /** Seconds for the whole drain of a node, without the wait for its turn. Default 300. */
+    /** Seconds to wait for evictions, and then again for volumes to detach. Excludes the wait for other drains. Default 300. */
     timeout?: Input<number>;
     /** Seconds that a pod gets to end; -1 = what the pod itself says. Default -1. */
     gracePeriod?: Input<number>;
@@ -119,7 +119,7 @@ export interface TimeoutArgs {
     etcdJoin?: Input<number>;
     /** Until the Node is registered and Ready. Default 600. */
     ready?: Input<number>;
-    /** Until the member has left etcd. Default 360 (3 s were observed, 296 s for a dead host). */
+    /** Until the member has left etcd, and again until finalizers release the deleted Node. Default 360 (3 s were observed, 296 s for a dead host). */
     leave?: Input<number>;
     /** Until the API answers again after a change of etcd's members. Default 600. */
     api?: Input<number>;
@@ -196,6 +196,10 @@ export interface NodeArgs {
     labels?: Input<Readonly<Record<string, Input<string>>>>;
     /** Taints of the Node, `key=value:Effect` or `key:Effect`; given to it when k0s is installed, and by the API when they change; those of others stay. Default: none. */
     taints?: Input<readonly Input<string>[]>;
+    /** Taints that are set when the Node registers and never restored, such as Cilium's `node.cilium.io/agent-not-ready=true:NoExecute`. Must not overlap `taints`. A change has no effect on an installed node. Default: none. */
+    startupTaints?: Input<readonly Input<string>[]>;
+    /** What a join waits for. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
+    waitFor?: Input<"ready" | "registered">;
     /** Emptying the node before it is removed. */
     drain?: Input<DrainArgs>;
     /** Commands of your own on the host, before and after the node is added and removed; never where it is adopted. */

@@ -22,6 +22,8 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly files: NodeResult["files"];
     declare readonly labels: NodeResult["labels"];
     declare readonly taints: NodeResult["taints"];
+    declare readonly startupTaints: NodeResult["startupTaints"];
+    declare readonly waitFor: NodeResult["waitFor"];
     declare readonly drain: NodeResult["drain"];
     declare readonly hooks: NodeResult["hooks"];
     declare readonly backup: NodeResult["backup"];

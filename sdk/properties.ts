@@ -24,6 +24,8 @@ const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
     files: undefined,
     labels: undefined,
     taints: undefined,
+    startupTaints: undefined,
+    waitFor: undefined,
     drain: undefined,
     hooks: undefined,
     backup: undefined,

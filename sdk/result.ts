@@ -46,6 +46,10 @@ export interface NodeResult {
     readonly labels: Output<Readonly<Record<string, string>>>;
     /** Those that the program gave, as `key=value:Effect` or `key:Effect`; a Node may have others besides. */
     readonly taints: Output<readonly string[]>;
+    /** Taints that the program requests for registration only. */
+    readonly startupTaints: Output<readonly string[] | undefined>;
+    /** What a join waits for; undefined means `ready`. */
+    readonly waitFor: Output<"ready" | "registered" | undefined>;
     readonly drain: Output<DrainInputs>;
     readonly hooks: Output<HookInputs>;
     /** Secret where it holds a passphrase. The default for a worker, which has no use for it. */

@@ -102,7 +102,7 @@ function combinations(inputs: Bag, report: Report): void {
     directories(inputs, report);
     controllerLimits(bagOf(inputs["cluster"]), report);
     withoutKubelet(inputs, report);
-    differentTaints(inputs["taints"], report);
+    differentTaints(inputs, report);
     cgroups(inputs, report);
     filesInPlace(inputs, report);
     k0sConfiguration(inputs["k0sConfig"], report);
@@ -194,23 +194,28 @@ function controllerLimits({ minControllers, maxControllers }: Bag, report: Repor
 }
 
 /** A controller without a kubelet has no Node. */
-function withoutKubelet({ role, labels, taints, kubeletRootDir }: Bag, report: Report): void {
+function withoutKubelet({ role, labels, taints, startupTaints, kubeletRootDir }: Bag, report: Report): void {
     if (role !== "controller") return;
     const reason = 'has no effect on the role "controller", which has no Node';
     if (Object.keys(bagOf(labels)).length > 0) report("labels", reason);
     if (Array.isArray(taints) && taints.length > 0) report("taints", reason);
+    if (Array.isArray(startupTaints) && startupTaints.length > 0) report("startupTaints", reason);
     if (kubeletRootDir !== undefined) report("kubeletRootDir", reason);
 }
 
 /** A Node has one taint of a key and effect. */
-function differentTaints(taints: unknown, report: Report): void {
-    if (!Array.isArray(taints)) return;
-    const listed: readonly unknown[] = taints;
-    const places = listed.map((taint) => (typeof taint === "string" ? taint.replace(/=[^:]*/, "") : taint));
-    places.forEach((place, i) => {
-        const isRepeated = typeof place === "string" && place !== UNKNOWN && places.indexOf(place) < i;
-        if (isRepeated) report(`taints[${i}]`, "has the key and effect of another one");
-    });
+function differentTaints(inputs: Bag, report: Report): void {
+    const seen = new Set<string>();
+    for (const input of ["taints", "startupTaints"]) {
+        const taints = inputs[input];
+        if (!Array.isArray(taints)) continue;
+        taints.forEach((taint: unknown, i) => {
+            if (typeof taint !== "string" || taint === UNKNOWN) return;
+            const identity = taint.replace(/=[^:]*/, "");
+            if (seen.has(identity)) report(`${input}[${i}]`, "has the key and effect of another one");
+            seen.add(identity);
+        });
+    }
 }
 
 function cgroups({ role, preflight, installFlags }: Bag, report: Report): void {

@@ -247,6 +247,8 @@ const common: Inputs = {
     files: { effect: "update", shape: hostFiles, fallback: {} },
     labels: { effect: "update", shape: map(text(labelValue), labelKey), fallback: {} },
     taints: { effect: "update", shape: list(text(taint)), fallback: [] },
+    startupTaints: { effect: "store", shape: list(text(taint)) },
+    waitFor: { effect: "store", shape: oneOf("ready", "registered") },
     drain: { effect: "store", shape: drain, fallback: {} },
     pool: { effect: "update", shape: pool },
     hooks: { effect: "store", shape: hooks, fallback: {} },

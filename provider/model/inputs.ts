@@ -218,6 +218,10 @@ export interface NodeInputs {
     readonly files: Readonly<Record<string, HostFile>>;
     readonly labels: Readonly<Record<string, string>>;
     readonly taints: readonly string[];
+    /** Set by the kubelet at registration, and never reconciled. */
+    readonly startupTaints?: readonly string[];
+    /** Default `ready`. */
+    readonly waitFor?: "ready" | "registered";
     /** Merged over the configuration taken from the helper, later over the node's own; controllers only. */
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
     readonly drain: DrainInputs;

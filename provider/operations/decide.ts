@@ -188,7 +188,7 @@ export function decideRepair(
         environment,
         files,
         apiAccess: apiAccessOf(config),
-        ...defined({ targetEtcd, record }),
+        ...defined({ targetEtcd, record, waitFor: inputs.waitFor }),
     });
 }
 

@@ -22,6 +22,7 @@ import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { nodeNamed } from "../model/named";
 import { PROBE_STAGE as STAGE, type Probed, probeHost, probeUnlessDead } from "./probe-host";
+import { withWorkerServers } from "./probe-workers";
 import { withResolvedServers } from "./worker-servers";
 import type { Again } from "./patience";
 import { glanceSeconds, isUnreachable, probePaths, type Session } from "./session";
@@ -64,9 +65,9 @@ const ETCD_PATIENCE = 3000;
 export function look(session: Session, remembered: Remembered, lease?: LeaseObject): Promise<Situation | OwnHelper> {
     const options = defined({ lease });
     const deadline = Deadline.afterSeconds(LOOK_SECONDS);
-    const view = readCluster(session.cluster, options, deadline).then((facts) =>
-        withResolvedServers(session, facts, deadline),
-    );
+    const view = readCluster(session.cluster, options, deadline)
+        .then((facts) => withResolvedServers(session, facts, deadline))
+        .then((facts) => (remembered.leaves ? withWorkerServers(session, facts) : facts));
     return lookAt(session, remembered, view, () => probeUnlessDead(session, remembered, view));
 }
 

@@ -59,6 +59,7 @@ export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
         ...withLogin(stored, logins),
         ...known(now, "onUnreachable"),
         ...known(now, "allowStrandedWorkers"),
+        ...known(now, "waitFor"),
         cluster: { ...stored.cluster, ...known(now["cluster"], "minControllers"), controllers },
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),

@@ -3,6 +3,7 @@ import type { Bag } from "../model/bag";
 import type { HostFacts } from "../model/host";
 import { Beside } from "./beside";
 import { KnownControllers } from "./known-controllers";
+import { KnownWorkers } from "./known-workers";
 import { Permissions, withCurrentSettings } from "./permissions";
 import { Tokens } from "./tokens";
 import { Program } from "./program";
@@ -16,6 +17,7 @@ import type { NodeOutputs } from "../state/outputs";
  */
 export class Run {
     readonly controllers = new KnownControllers();
+    readonly workers = new KnownWorkers();
     readonly tokens = new Tokens();
     readonly permissions = new Permissions();
     readonly program = new Program();
@@ -63,6 +65,7 @@ export class Run {
     remember(...bags: readonly Bag[]): void {
         bags.forEach((bag) => {
             this.controllers.remember(bag);
+            this.workers.remember(bag);
             this.tokens.remember(bag);
         });
     }

@@ -98,7 +98,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["mkectl apply -f mke4.yaml", cannot("mkectl is not public")],
         ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE)],
         [
-            "k0s install controller --enable-worker",
+            "k0s install controller --enable-worker --config /etc/k0s/k0s.yaml",
             cannot(MACHINE, { file: "test/world/lab/first-controller.sh", words: "k0s" }),
         ],
         ["k0s start", cannot(MACHINE)],

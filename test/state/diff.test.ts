@@ -37,6 +37,8 @@ const OTHER: Readonly<Record<string, Bag>> = {
     files: { files: { "/etc/app": { content: "a" } } },
     labels: { labels: { zone: "a" } },
     taints: { taints: ["a:NoSchedule"] },
+    startupTaints: { startupTaints: ["b:NoSchedule"] },
+    waitFor: { waitFor: "registered" },
     k0sConfig: { k0sConfig: { spec: { network: { provider: "calico" } } } },
     drain: { drain: { timeout: 1 } },
     hooks: { hooks: { beforeAdd: ["true"] } },

@@ -31,6 +31,7 @@ function kubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     const labels = Object.entries(inputs.labels)
         .filter(([key]) => !RESERVED_LABEL.test(key))
         .map(([key, value]) => `${key}=${value}`);
+    const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
     const [, ...further] = nodeIps(inputs);
     const extra = [
         ...(inputs.nodeName === undefined ? [] : [`--hostname-override=${inputs.nodeName}`]),
@@ -41,7 +42,7 @@ function kubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     ];
     return [
         ...(labels.length === 0 ? [] : [`--labels=${labels.join(",")}`]),
-        ...(inputs.taints.length === 0 ? [] : [`--taints=${inputs.taints.join(",")}`]),
+        ...(taints.length === 0 ? [] : [`--taints=${taints.join(",")}`]),
         ...(extra.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}${extra.join(" ")}`]),
     ];
 }

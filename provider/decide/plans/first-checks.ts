@@ -3,7 +3,7 @@ import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { type Versions, versionConflicts } from "../host/component-versions";
 import { preflightFor, preflightProblems } from "../host/preflight";
-import { adviceAmong, clusterProblems, type Exempt, topicAmong, withWorkerTolerance } from "../state/cluster-health";
+import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
 import type { AddPlan, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
@@ -42,7 +42,7 @@ export function refuseVersions(checked: Checked, installs?: Versions["installs"]
 }
 
 function refuseUnstable({ cluster, inputs }: Checked, exempt: Exempt): Refusal | undefined {
-    const problems = clusterProblems(cluster, withWorkerTolerance(exempt, inputs.preflight));
+    const problems = clusterProblems(cluster, withNodeTolerance(exempt, inputs));
     const lasting = problems.filter(({ transient }) => !transient);
     if (lasting.length === 0) return undefined;
     const advice = adviceAmong(lasting).join(" ") || undefined;

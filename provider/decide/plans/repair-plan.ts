@@ -38,6 +38,7 @@ export interface RepairSituation {
     readonly labels: Readonly<Record<string, string>>;
     /** Of these only those count that we are known to have set. */
     readonly taints: readonly string[];
+    readonly waitFor?: "ready" | "registered";
     /** The same: of these only those that the marker notes. */
     readonly installFlags: readonly string[];
     /** And again: only where the marker notes that its service was given them. */

@@ -1,5 +1,4 @@
 import type { RepairAction } from "../tables/mending";
-import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf, type NodeKind } from "../../model/inputs";
 import { isWobble } from "../state/cluster-health";
@@ -10,6 +9,7 @@ import { isOtherMachine, markerOf } from "../state/identity";
 import { needsVerdict, type Scenario } from "../tables/matrix";
 import { forOtherMachine } from "../state/other-machine";
 import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
+import { awaitsNetwork, describeNotReady } from "../state/readiness";
 import { failRenamed } from "../state/renamed";
 import { marksRepair } from "./repair-marks";
 import { etcdDrift, failingAs, merge, QUIET, type Repair, type RepairSituation } from "./repair-plan";
@@ -104,7 +104,8 @@ function actionOf(
     return isStarting(unit) ? "wait-ready" : "start";
 }
 
-function hostDrift({ host, cluster, nodeName }: RepairSituation, scenario: Scenario): string[] {
+function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
+    const { host, nodeName } = situation;
     switch (scenario) {
         case 0:
             return ["k0s is not installed as a service"];
@@ -113,7 +114,7 @@ function hostDrift({ host, cluster, nodeName }: RepairSituation, scenario: Scena
         case 2:
             return [];
         case 3:
-            return isWobbling(nodeOf(host, cluster, nodeName), cluster) ? [] : [`Node ${nodeName} is NotReady`];
+            return notReadyDrift(situation);
         case 4:
             return [`Node ${nodeName} is not registered`];
         case 5:
@@ -144,6 +145,8 @@ function serviceDrift(host: HostFacts): string {
     return isStarting(unit) ? `k0s does not answer, although ${name} is started` : `${name} is not running`;
 }
 
-function isWobbling(node: NodeObject | undefined, { now }: ClusterFacts): boolean {
-    return node !== undefined && isWobble(node, now);
+function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): string[] {
+    const node = nodeOf(host, cluster, nodeName);
+    if (node === undefined || isWobble(node, cluster.now)) return [];
+    return waitFor === "registered" && awaitsNetwork(node) ? [] : [describeNotReady(node)];
 }

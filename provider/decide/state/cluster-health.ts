@@ -1,11 +1,14 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { normalAddress, shareAddress } from "../../model/addresses";
-import type { Preflight } from "../../model/inputs";
+import type { NodeInputs } from "../../model/inputs";
 import { lifeOf } from "./alive";
+import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../model/topics";
 
 /** How long a Node may be NotReady before it counts (safety.md 22): every fresh one wobbles once, 5–8 s (observed.md 1). */
 export const WOBBLE_MS = 60_000;
+
+const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
 /** What the operation itself moves, and therefore never counts. */
 export interface Exempt {
@@ -17,14 +20,19 @@ export interface Exempt {
     readonly controlPlaneMoves?: boolean;
     /** How many other workers may be NotReady: a count, or a percentage of all workers. Default 0. */
     readonly notReadyWorkers?: number | string;
+    /** Nodes that have no pod network yet do not count. */
+    readonly awaitingNetwork?: boolean;
 }
 
 /** For repairs. NotReady workers must not block one, because they may depend on the node that is being repaired. */
 export const IGNORE_WORKERS: Pick<Exempt, "notReadyWorkers"> = { notReadyWorkers: "100%" };
 
-/** Applies `preflight.maxNotReadyWorkers`, unless the operation sets its own limit. */
-export function withWorkerTolerance(exempt: Exempt, { maxNotReadyWorkers = 0 }: Preflight): Exempt {
-    return { notReadyWorkers: maxNotReadyWorkers, ...exempt };
+/** Applies `waitFor` and `preflight.maxNotReadyWorkers`, unless the operation sets its own limit. */
+export function withNodeTolerance(
+    exempt: Exempt,
+    { preflight, waitFor }: Pick<NodeInputs, "preflight" | "waitFor">,
+): Exempt {
+    return { notReadyWorkers: preflight.maxNotReadyWorkers ?? 0, awaitingNetwork: waitFor === "registered", ...exempt };
 }
 
 export interface Problem {
@@ -124,18 +132,21 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
         // It may be the controller that is being removed: the lock names it only after the backup.
         (exempt.controlPlaneMoves === true && !isWorker(node));
 
-    const notReady = nodes.filter((node) => !node.ready && !exempt.nodeNames.includes(node.name));
+    const notReady = nodes
+        .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name))
+        .filter((node) => exempt.awaitingNetwork !== true || !awaitsNetwork(node));
     const workers = notReady.filter(isWorker);
     const limit = workerLimit(exempt, nodes.filter(isWorker).length);
     const mayFallWithinLimit = workers.filter((node) => !isTransient(node)).length <= limit;
     return notReady
         .filter((node) => !isWorker(node) || workers.length > limit)
         .map((node) => ({
-            what: `Node ${node.name} is NotReady`,
+            what: describeNotReady(node),
             transient: isTransient(node) || (isWorker(node) && mayFallWithinLimit),
             topic: "unhealthy-bystander",
             ofNode: true,
             advice: [
+                ...(awaitsNetwork(node) ? [CNI_ADVICE] : []),
                 ...(isWorker(node) ? [toleranceAdvice(workers.length)] : []),
                 ...(lifeOf({ node, member: undefined }, cluster).life === "dead" ? [leftBehind(node)] : []),
             ],

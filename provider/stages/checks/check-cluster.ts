@@ -4,7 +4,7 @@ import {
     type Exempt,
     type Problem,
     topicAmong,
-    withWorkerTolerance,
+    withNodeTolerance,
 } from "../../decide/state/cluster-health";
 import { unchanged } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
@@ -123,7 +123,7 @@ async function look(
     ]);
     const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
     const moving = {
-        ...withWorkerTolerance(exempt, inputs.preflight),
+        ...withNodeTolerance(exempt, inputs),
         nodeNames: [...exempt.nodeNames, ...nodeNames, ...movedHere(cluster.helperFacts.clusterId)],
         undecided,
         controlPlaneMoves: controlPlane,

@@ -11,7 +11,7 @@ const STAGE = "waiting for the Node";
 /** A worker may need a second start until the API server it joins through answers. */
 const RESTARTS_TO_GIVE_UP = 3;
 
-/** Waits until the Node is registered by this machine and Ready. A plain controller has no Node. */
+/** Waits until the Node is registered by this machine and, unless `waitFor` is "registered", Ready. A plain controller has no Node. */
 export const waitForNode = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
@@ -39,9 +39,9 @@ async function untilReady(
         interval: 500,
         ...patience,
         look: () => lookForNode(operation, deadline),
-        advice: `Look at the journal of k0s${operation.kind} on ${operation.target.address} and at \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again.`,
+        advice: `Look at the journal of k0s${operation.kind} on ${operation.target.address} and at \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again. If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`,
     });
-    return `${node.name} is Ready`;
+    return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
 async function lookForNode(operation: HostOperation, deadline: Deadline): Promise<Look<NodeObject>> {
@@ -55,7 +55,14 @@ async function lookForNode(operation: HostOperation, deadline: Deadline): Promis
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
         return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
-    return node.ready ? { done: node } : { seen: describeNotReady(node) };
+    if (node.ready || isRegistrationEnough(operation, node)) return { done: node };
+    return { seen: describeNotReady(node) };
+}
+
+/** The kubelet itself must have reported. A Node that was Ready before a restart has to become Ready again. */
+function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: NodeObject): boolean {
+    const wasReady = clusterFacts.nodes.some(({ uid, ready }) => uid === node.uid && ready);
+    return inputs.waitFor === "registered" && node.notReadyReason !== undefined && !wasReady;
 }
 
 /** A wait would only end with its limit. A host without a service tells nothing of the name that it will have. */

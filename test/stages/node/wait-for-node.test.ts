@@ -26,6 +26,25 @@ describe("waiting for the Node", () => {
         assert.equal(await wait(joining(node("w1", { machineId: "" }))), "w1 is Ready");
     });
 
+    it("shows the kubelet's reason for NotReady, without elapsed times", async () => {
+        const notReadyReason = "PLEG is not healthy: pleg was last seen active 3m5.2s ago; threshold is 3m0s";
+        const world = joining(node("w1", { ready: false, notReadyReason }));
+        await assert.rejects(
+            wait(world),
+            /NotReady \(PLEG is not healthy: .* active too long ago; threshold is 3m0s\)/,
+        );
+    });
+
+    it("accepts registration on request, but not from a silent kubelet or a Node that was Ready before", async () => {
+        const options = { inputs: { waitFor: "registered" } } as const;
+        const pending = node("w1", { ready: false, notReadyReason: "no CNI" });
+        assert.equal(await wait(joining(pending, options)), "registered; Node w1 is NotReady (no CNI)");
+        await assert.rejects(wait(joining(node("w1", { ready: false }), options)), /is NotReady/);
+        const restarted = joining(node("w1"), options);
+        restarted.kube.nodes = [pending];
+        await assert.rejects(wait(restarted), /is NotReady/);
+    });
+
     it("does not end with a Node that another machine registered, Ready or not", async () => {
         const older = node("w1", { machineId: "another" });
         await assert.rejects(wait(joining(older)), /last seen: Node w1 still belongs to machine another/);
