@@ -26,6 +26,7 @@ import { nodeAndMachine, onHost, operationOf, type Way } from "./under-lock";
 import { shareAddress } from "../model/addresses";
 import type { Run } from "../run/run";
 import { recordResource } from "../stages/membership/record-resource";
+import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 
 /** What an add is about, from the program and from state. */
 export interface Addition {
@@ -54,7 +55,7 @@ type AddWork = Work<AddOnHost, Added> & Looking<AddOnHost | Refusal>;
 export function addition(adding: Addition): AddWork {
     const { knowledge, remembered } = adding;
     return {
-        remembered,
+        remembered: { ...remembered, joins: true },
         joins: true,
         locks: (situation) => nodeAndMachine(situation, {}),
         decide: (session, { situation, record, held }) =>
@@ -95,6 +96,7 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
         }
         const found = await foundReady(operation, node.run);
         await recordResource(operation, found.memberId, node.run.program.lifecycleOf(node.inputs.owner));
+        if (node.progress.origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
         return { id: idOf(operation), found };
     } catch (error) {
         throw adding.failed(operation, error);

@@ -12,6 +12,7 @@ import { refusedBy } from "./refused";
 import type { Run } from "../run/run";
 import { logOf, type Node, openTarget, probeTarget } from "./session";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
+import { inputsOnHost } from "../decide/host/layout";
 
 /**
  * Removes what is left of a node on its machine, where the recorded end of its cluster leaves nothing else to do (safety.md 24).
@@ -23,7 +24,7 @@ export async function removedAfterEnd(run: Run, outs: NodeOutputs): Promise<bool
     const mayHaveEnded = kindOf(inputs.role) === "controller" && inputs.onLastController === "reset";
     if (!isRecorded && !mayHaveEnded) return false;
     const target = openTarget({ inputs, state: outs });
-    const host = await probe(target, inputs);
+    const host = await probe(target, inputs, outs);
     if (host === undefined) return isRecorded && withoutMachine(inputs);
     if (!isRecorded && !isAfterEnd(host, outs)) return false;
     await resetOurs(inputs, outs, { target, host });
@@ -41,7 +42,7 @@ export async function resetAlone(
 ): Promise<void> {
     const log = logOf(inputs);
     const target = openTarget({ inputs, state: outs });
-    const host = await probe(target, inputs);
+    const host = await probe(target, inputs, outs);
     if (host === undefined) throw error;
     log.line(`${reasonOf(error)}: the cluster ends with it, and whether it has other Nodes could not be looked at`);
     await resetOurs(inputs, outs, { target, host });
@@ -63,14 +64,14 @@ async function resetOurs(
     }
     const progress = { ...newProgress(outs.installedBinary), begun: true, hostChanged: true };
     await resetAfterEnd({
-        ...{ kind: kindOf(inputs.role), inputs, log, hostFacts: host, progress },
+        ...{ kind: kindOf(inputs.role), inputs: inputsOnHost(inputs, host), log, hostFacts: host, progress },
         target: target.onMachine(machineOf(host)),
     });
 }
 
-async function probe(target: HostView, inputs: NodeInputs): Promise<HostFacts | undefined> {
+async function probe(target: HostView, inputs: NodeInputs, state: NodeOutputs): Promise<HostFacts | undefined> {
     try {
-        return await probeTarget(target, inputs);
+        return await probeTarget(target, { inputs, state });
     } catch (error) {
         if (error instanceof ConnectionError) return undefined;
         throw error;

@@ -3,7 +3,8 @@ import { Deadline } from "../basics/deadline";
 import { MkeError, RefusedError } from "../basics/errors";
 import { addressesOf, shareAddress } from "../model/addresses";
 import type { ClusterFacts, Member } from "../model/cluster";
-import { glanceSeconds, probePaths, type Session } from "./session";
+import { glanceSeconds, type Session } from "./session";
+import { probePaths } from "./layout";
 
 /**
  * Fails before the first join if `cluster.maxControllers` would stop this run halfway. `undone`: a member of an interrupted join, which

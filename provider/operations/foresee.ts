@@ -52,7 +52,7 @@ const RESOLVE_SECONDS = 10;
 
 /** One look at a host and its cluster, as patient as a refresh, and the decisions on it. `state`: of the resource, where there is one. */
 export function foresee(run: Run, inputs: NodeInputs, state: FoundOutputs | undefined): Promise<Foreseen> {
-    const remembered = state ?? defined({ nodeName: inputs.nodeName });
+    const remembered = state ?? { ...defined({ nodeName: inputs.nodeName }), joins: true as const };
     const node: Node = { inputs, run, state: state ?? {}, progress: newProgress() };
     return observe(node, async (session) => {
         const seen = await settled(

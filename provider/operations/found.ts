@@ -10,8 +10,9 @@ import type { ClusterConnection } from "../cluster/helper";
 import type { HostOperation } from "../stages/operation";
 import { ANY_KEY, type NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
-import { clusterElsewhere, probePaths } from "./session";
+import { clusterElsewhere } from "./session";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
+import { probePaths } from "./layout";
 
 const STAGE = "looking at the finished node";
 /** Seconds for one look; a connection that was cut answers nothing at all. */
@@ -112,6 +113,7 @@ function identity(operation: HostOperation): Omit<FoundOutputs, "status" | "stat
         clusterId: cluster.helperFacts.clusterId,
         caFingerprint: cluster.helperFacts.caFingerprint,
         peerAddress,
+        directories: operation.directories,
         machineId: hostFacts.machineId,
         hostKey: keyToKnow(inputs, hostFacts.hostKey),
     };

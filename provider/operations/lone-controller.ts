@@ -19,7 +19,7 @@ export async function startAlone(node: Node, known: KnownController, error: Lone
     const { inputs } = node;
     const log = logOf(inputs);
     const target = openTarget(node);
-    const host = await probeTarget(target, inputs);
+    const host = await probeTarget(target, node);
     const plan = planLoneStart(host, known);
     if (isRefusal(plan)) {
         throw new RefusedError({

@@ -25,7 +25,8 @@ import { PROBE_STAGE as STAGE, type Probed, probeHost, probeUnlessDead } from ".
 import { withWorkerServers } from "./probe-workers";
 import { withResolvedServers } from "./worker-servers";
 import type { Again } from "./patience";
-import { glanceSeconds, isUnreachable, probePaths, type Session } from "./session";
+import { glanceSeconds, isUnreachable, type Session } from "./session";
+import { followMkeLayout, probePaths } from "./layout";
 
 /** Everything a decision is made on, from one look. */
 export interface Situation {
@@ -55,6 +56,8 @@ export interface Remembered {
     readonly memberId?: string | undefined;
     /** It is being removed. */
     readonly leaves?: true;
+    /** k0s will be installed if the host does not have it. */
+    readonly joins?: true;
 }
 
 const LOOK_SECONDS = 60;
@@ -109,7 +112,10 @@ async function lookAt(
     // A host may have been renamed, or be another machine by now: the node is still the one that state knows.
     const nodeName = remembered.nodeName ?? nodeNameOf(probe.host, inputs);
     return {
-        ...probe,
+        host:
+            remembered.joins === true
+                ? await followMkeLayout(session.target, { ...session, clusterFacts: cluster }, probe.host)
+                : probe.host,
         unreachable: undefined,
         otherHostKey: false,
         cluster,
@@ -228,7 +234,7 @@ function requireAddress(inputs: NodeInputs, host: HostFacts, known: readonly str
 
 /** What does not answer may still serve anything; only a port that nobody listens on proves that it serves nothing. */
 async function askTargetEtcd(
-    { target, inputs, cluster }: Session,
+    { target, cluster }: Session,
     host: HostFacts,
     served?: Promise<TargetEtcd | SilentEtcd>,
 ): Promise<TargetEtcd | SilentEtcd | undefined> {
@@ -244,7 +250,7 @@ async function askTargetEtcd(
     if (await isPortClosed(target)) return undefined;
     if (patience.expired) return answer;
     // One of another cluster does not know the helper's certificate, and says which it is to who comes with its own.
-    const own = await servedBy(() => connectEtcd(target, inputs.dataDir, patience, { timeout: ETCD_PATIENCE }));
+    const own = await servedBy(() => connectEtcd(target, host.data.dir, patience, { timeout: ETCD_PATIENCE }));
     return "hangs" in own && (await isPortClosed(target)) ? undefined : own;
 }
 

@@ -1,4 +1,4 @@
-import { otherDirectories } from "../decide/host/directories";
+import { directoriesToStore } from "../decide/host/layout";
 import { isGone } from "../decide/state/gone";
 import { isOtherMachine } from "../decide/state/identity";
 import { memberOn } from "../decide/state/member-on";
@@ -24,6 +24,7 @@ import type { End } from "./patience";
 import { logOf, type Node, type Session } from "./session";
 import { settled } from "./settled";
 import { inputsOf, type NodeOutputs, type NodeStatus } from "../state/outputs";
+import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 
 /** Fixed words, without times or reasons that vary: a second refresh must find nothing new (architecture.md, "drift"). */
 const UNREACHABLE = "the host does not answer by SSH";
@@ -69,13 +70,19 @@ async function readThrough(session: Session, id: string, outs: NodeOutputs): Pro
     if (isAway && !(await isListed(session, situation))) return { done: {} };
     if (host === undefined) return { done: { id, props: withDrift(outs, "unreachable", plan.drift) } };
     tellDifferingFlags(session, host);
+    await warnOfMissingDefaults({
+        ...session,
+        hostFacts: host,
+        clusterFacts: situation.cluster,
+        nodeName: outs.nodeName,
+    });
     const k0sVersion = host.status.state === "answers" ? host.status.version : outs.k0sVersion;
     const props = {
         ...withDrift(outs, plan.drift.length === 0 ? "ready" : "degraded", plan.drift, plan.action),
         k0sVersion,
         ...defined({ apiServer: serverInUse(host) }),
         ...placeInEtcd(situation, outs),
-        directories: otherDirectories(host, inputs.role),
+        directories: isOtherMachine(host, knowledge.state) ? outs.directories : directoriesToStore(inputs, host),
     };
     return { done: { id, props } };
 }

@@ -1,6 +1,6 @@
 import { addressesOf } from "../model/addresses";
 import { openHost } from "../adapters/ssh/pool";
-import type { HostView, ProbePaths } from "../adapters/host";
+import type { HostView } from "../adapters/host";
 import { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { ConnectionError, HostKeyError, InputError } from "../basics/errors";
@@ -14,6 +14,7 @@ import { tellingProgress } from "../basics/progress";
 import type { Run } from "../run/run";
 import type { Progress } from "../stages/operation";
 import { type FoundOutputs, resourceName } from "../state/outputs";
+import { expectedPaths, followLayout, type KnownLayout, probePaths } from "./layout";
 
 /** The node that one of Pulumi's operations is about. */
 export interface Node {
@@ -72,9 +73,11 @@ export async function openSession(
     const { inputs, run } = node;
     const log = logOf(inputs);
     const target = openTarget(node);
-    const look = (deadline: Deadline): Promise<HostFacts> => target.probe(probePaths(inputs), deadline);
+    const look = (deadline: Deadline): Promise<HostFacts> => target.probe(expectedPaths(node), deadline);
     const glanceLimit = Deadline.afterSeconds(glanceSeconds(inputs));
-    const probe = isAhead ? begun(sharedGlance(node, look, glanceLimit), look) : look;
+    const first = isAhead ? begun(sharedGlance(node, look, glanceLimit), look) : look;
+    const probe = async (deadline: Deadline): Promise<HostFacts> =>
+        followLayout(target, node, await first(deadline), deadline);
     const pins = pinsOf(node);
     const request = {
         candidates: candidatesFor(node, pins.clusterId).filter(({ host }) => host !== without),
@@ -128,7 +131,7 @@ async function sharedGlance(
 ): Promise<HostFacts> {
     const { host, connection, role } = inputs;
     if (role === "worker") return look(deadline);
-    const asked = { controller: { host, connection }, paths: probePaths(inputs) };
+    const asked = { controller: { host, connection }, paths: expectedPaths({ inputs, state }) };
     const facts = await glanceAt(asked, openHost, () => look(deadline));
     const isKnown = connection.hostKey !== undefined || [undefined, facts.hostKey].includes(state.hostKey);
     return isKnown ? facts : look(deadline);
@@ -183,14 +186,12 @@ async function controllersNamedByTarget(
 }
 
 /** One look at the node's machine, for as long as a machine that boots may take to answer. */
-export function probeTarget(target: HostView, inputs: NodeInputs): Promise<HostFacts> {
+export function probeTarget(target: HostView, node: KnownLayout): Promise<HostFacts> {
+    const { inputs } = node;
     const limit = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
-    const look = (deadline: Deadline): Promise<HostFacts> => target.probe(probePaths(inputs), deadline);
+    const look = async (deadline: Deadline): Promise<HostFacts> =>
+        followLayout(target, node, await target.probe(expectedPaths(node), deadline), deadline);
     return tellingProgress(logOf(inputs), "looking at the host", limit, look);
-}
-
-export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbePaths {
-    return { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) };
 }
 
 /** What state pins and what the program pins must agree: a node never moves to another cluster by an update. */

@@ -15,6 +15,7 @@ import { type HostOperation, newProgress, type Operation } from "../stages/opera
 import { hasBegun } from "./decide";
 import type { Situation } from "./look";
 import { clusterElsewhere, type Node, type Session } from "./session";
+import { directoriesToStore, inputsOnHost } from "../decide/host/layout";
 
 /**
  * Runs the action under the lock of its kind: controllers share one, so that membership changes one at a time; workers have
@@ -157,6 +158,12 @@ export function withHost(operation: Operation, session: Session, situation: Situ
     return situation.host === undefined ? undefined : onHost(operation, session, situation.host);
 }
 
-export function onHost(operation: Operation, { target }: Session, hostFacts: HostFacts): HostOperation {
-    return { ...operation, target: target.onMachine(machineOf(hostFacts)), hostFacts };
+export function onHost(operation: Operation, { target, inputs }: Session, hostFacts: HostFacts): HostOperation {
+    return {
+        ...operation,
+        target: target.onMachine(machineOf(hostFacts)),
+        hostFacts,
+        inputs: inputsOnHost(operation.inputs, hostFacts),
+        directories: directoriesToStore(inputs, hostFacts),
+    };
 }

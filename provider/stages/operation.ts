@@ -1,7 +1,7 @@
 import type { Host } from "../adapters/host";
 import type { ClusterFacts } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
-import type { HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
+import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
@@ -66,6 +66,8 @@ export function newProgress(installedBinary = false): Progress {
 export interface HostOperation extends Operation {
     readonly target: Host;
     readonly hostFacts: HostFacts;
+    /** For the state: set if `inputs` has discovered or default directories that differ from the program's. */
+    readonly directories?: Directories | undefined;
 }
 
 /** What of an operation is about its machine alone, also where there is no cluster any more. */

@@ -149,8 +149,10 @@ function actual(property: string, { olds, before, news }: Bags): [before: unknow
         case "privateAddress":
             return [addressOf(olds), firstAddress(news["privateAddress"]) ?? addressOf(olds)];
         // A move of the data directory is reported under its own name.
-        case "kubeletRootDir":
-            return [kubeletRoot(before), kubeletRoot({ ...news, dataDir: before["dataDir"] })];
+        case "kubeletRootDir": {
+            const current = before[property] ?? bagOf(olds["directories"])[property] ?? kubeletRoot(before);
+            return [current, kubeletRoot({ ...news, dataDir: before["dataDir"] })];
+        }
         default:
             return [before[property], news[property]];
     }

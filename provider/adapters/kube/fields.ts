@@ -75,6 +75,14 @@ export class Fields {
         throw new UnreadableError(`${name} is no map of texts`);
     }
 
+    /** The entries of a map of strings, numbers and booleans, with the values as strings. */
+    scalars(name: string): readonly (readonly [key: string, value: string])[] {
+        return Object.entries(this.inner(name).tree).map(([key, value]) => {
+            if (isText(value) || isFlag(value) || typeof value === "number") return [key, String(value)];
+            throw new UnreadableError(`${name} is not a map of scalar values`);
+        });
+    }
+
     private items(name: string): readonly unknown[] {
         return this.find(name, "list", isList) ?? [];
     }

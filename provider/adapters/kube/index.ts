@@ -157,6 +157,8 @@ export interface MkeKube {
     workloads(namespace: string): Promise<readonly WorkloadObject[]>;
     /** As `kubectl rollout restart`; `at` in RFC 3339. */
     restart(workload: WorkloadObject, at: string): Promise<void>;
+    /** Whether k0s has published this worker profile for that version. */
+    hasWorkerProfile(profile: string, k0sVersion: string): Promise<boolean>;
     /** Plans of k0s's autopilot. */
     plans(): Promise<readonly PlanObject[]>;
     /** Content (secret) of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`; undefined where there is none. */

@@ -12,6 +12,7 @@ import { type Tree, treeOf } from "../tree";
 import { type Calls, type CustomKind, unless } from "./calls";
 import { KubeError } from "./errors";
 import { Fields } from "./fields";
+import { minorOf } from "../../model/k0s-version";
 
 const MKE_NAMESPACE = "mke";
 const MKE: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };
@@ -88,6 +89,15 @@ export class MkeClient implements MkeKube {
         });
     }
 
+    async hasWorkerProfile(profile: string, k0sVersion: string): Promise<boolean> {
+        const version = minorOf(k0sVersion);
+        if (version === undefined) return false;
+        const name = `worker-config-${profile}-${version.major}.${version.minor}`;
+        return (
+            (await this.calls.find(({ get }) => get(`/api/v1/namespaces/kube-system/configmaps/${name}`))) !== undefined
+        );
+    }
+
     async dockerConfig(secretName: string): Promise<string | undefined> {
         const secret = await this.calls.find(({ core }) =>
             core.readNamespacedSecret({ namespace: MKE_NAMESPACE, name: secretName }),
@@ -117,10 +127,18 @@ function parseConfig(json: unknown): MkeConfigObject {
                       credentialsSecretName: image.text("credentialsSecretName") || undefined,
                   },
         cloudProvider: spec.inner("cloudProvider").flag("enabled") === true,
+        ...(spec.has("kubelet") && { kubelet: parseKubelet(spec.inner("kubelet")) }),
         observedGeneration: integer(status["observedGeneration"]),
         appliedVersion: text(status["version"]) ?? text(status["currentVersion"]) ?? text(status["appliedVersion"]),
         phase: text(status["phase"]) ?? text(status["state"]),
         conditions: conditionsOf(status),
+    };
+}
+
+function parseKubelet(kubelet: Fields): NonNullable<MkeConfigObject["kubelet"]> {
+    return {
+        rootDir: kubelet.text("kubeletRootDir")?.replace(/(?<=.)\/$/, "") || undefined,
+        extraArgs: kubelet.scalars("extraArgs").map(([name, value]) => `--${name.replace(/^--/, "")}=${value}`),
     };
 }
 

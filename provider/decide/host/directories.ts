@@ -18,12 +18,6 @@ export function runningDirectories(host: HostFacts): Directories | undefined {
     return statedBy(host)[0]?.directories;
 }
 
-/** For state: what k0s runs with, where that is not what the program says; undefined where it is, or is not known. */
-export function otherDirectories(host: HostFacts, role: Role): Directories | undefined {
-    const running = runningDirectories(host);
-    return running !== undefined && differences(host.data, role, running).length > 0 ? running : undefined;
-}
-
 /**
  * safety.md 15: a reset empties the directories that the program names. Where k0s runs with others, it would leave the node's data
  * behind, with the cluster's keys, and empty somebody else's directory.

@@ -11,6 +11,8 @@ import { namesIn } from "../../model/flags";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
+import { withMkeDefaults } from "../../decide/mke/node-defaults";
+import { readMkeDefaults } from "../mke/node-defaults";
 
 /** Long enough for k0s's own retries of a join (4 min), short enough to be worthless soon after a failure. */
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
@@ -81,7 +83,8 @@ export const installService = stage(
     "installing k0s",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        const { target, inputs, kind, peerAddress, hostFacts } = operation;
+        const { target, kind, peerAddress, hostFacts } = operation;
+        const inputs = withMkeDefaults(operation.inputs, await readMkeDefaults(operation));
         const facts = {
             helperArgs: operation.cluster.helperFacts.args ?? [],
             role: inputs.role,

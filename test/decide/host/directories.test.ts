@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import {
-    otherDirectories,
-    refuseOtherDirectories,
-    runningDirectories,
-} from "../../../provider/decide/host/directories";
+import { refuseOtherDirectories, runningDirectories } from "../../../provider/decide/host/directories";
 import { planEndOfCluster } from "../../../provider/decide/plans/last-controller";
 import { planAdd, planRemove } from "../../../provider/decide/plans/plan";
 import type { HostFacts, K0sStatus } from "../../../provider/model/host";
 import { blankHost, BINARY, cluster, controllerHost, member, node, unit, workerHost } from "../build";
 import { leaving, refused, worker } from "../situations";
+import { directoriesToStore } from "../../../provider/decide/host/layout";
+import { completeInputs } from "../../../provider/inputs/check";
 
 const STOPPED: K0sStatus = { state: "silent", reason: "no socket" };
 
@@ -84,8 +82,11 @@ describe("the directories that k0s runs with", () => {
     });
 
     it("are kept for state only where they differ", () => {
-        assert.equal(otherDirectories(host([], { dataDir: "/var/lib/k0s" }), "worker"), undefined);
-        assert.deepEqual(otherDirectories(host(["--data-dir=/data"], undefined), "worker"), {
+        assert.equal(
+            directoriesToStore(completeInputs("worker", {}), host([], { dataDir: "/var/lib/k0s" })),
+            undefined,
+        );
+        assert.deepEqual(directoriesToStore(completeInputs("worker", {}), host(["--data-dir=/data"], undefined)), {
             dataDir: "/data",
             kubeletRootDir: "/data/kubelet",
         });

@@ -3,6 +3,9 @@ import { MKE_CRDS } from "../support/mke-crds";
 import type { SimCluster } from "./k0s/cluster";
 import { type KubeObject, type Resource, RESOURCES, type StoreChange } from "./model/store";
 import { StatusError } from "./servers/api-request";
+import { API_ARGS, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
+import { k0sProgram } from "./model/k0s-program";
+import type { Simulation } from "./simulation";
 
 export const MKE_CONFIGS = resource("mkeconfigs", "MkeConfig", true);
 const MKE_RELEASES = resource("mkereleases", "MkeRelease", false);
@@ -47,9 +50,10 @@ export class SimMke {
         this.setRelease("True");
         store.create(MKE_CONFIGS, {
             metadata: { name: "mke", namespace: "mke" },
-            spec: { version: "v4.2.1", hosts: [...hosts] },
+            spec: { version: "v4.2.1", hosts: [...hosts], kubelet: { kubeletRootDir: KUBELET_ROOT } },
             status: { observedGeneration: 1 },
         });
+        this.publishProfiles();
         cluster.watchers.push((kind, object, change) => this.changed(kind, object, change));
         cluster.admission = (kind) => this.admit(kind);
         cluster.interloper = (kind) => this.interlope(kind);
@@ -78,6 +82,19 @@ export class SimMke {
     /** As somebody else with kubectl. */
     edit(change: (spec: Record<string, unknown>) => void): void {
         this.cluster.store.update(MKE_CONFIGS, "mke", ({ spec }) => change(spec ?? {}), "mke");
+    }
+
+    /** k0s publishes a ConfigMap for each worker profile and Kubernetes minor version. */
+    private publishProfiles(): void {
+        const { daemons, store } = this.cluster;
+        const minors = new Set([...daemons].map(({ config }) => config.version.slice(1).split(".", 2).join(".")));
+        for (const minor of minors) {
+            for (const profile of Object.values(PROFILES)) {
+                store.create(RESOURCES.configMaps, {
+                    metadata: { name: `worker-config-${profile}-${minor}`, namespace: "kube-system" },
+                });
+            }
+        }
     }
 
     private addWorkload(namespace: string, name: string): void {
@@ -169,6 +186,35 @@ export class SimMke {
         };
         this.cluster.store.update(RESOURCES.deployments, name, finish, namespace);
     }
+}
+
+/** Builds a cluster on blank hosts with mkectl's flags and files. */
+export function mkectlApply(
+    sim: Simulation,
+    k0sVersion: string,
+    controllers: readonly string[],
+    workers: readonly string[],
+): SimMke {
+    for (const name of [...controllers, ...workers])
+        sim.find(name).files.write("/usr/local/bin/k0s", k0sProgram(k0sVersion), 0o755);
+    const config = {
+        spec: {
+            api: { extraArgs: API_ARGS },
+            workerProfiles: Object.values(PROFILES).map((name) => ({ name, values: { maxPods: 110 } })),
+        },
+    };
+    const flags = mkectlFlags("controller", "v4.2.1");
+    const files = Object.entries(mkectlFiles(Buffer.alloc(32, 7).toString("base64")));
+    for (const name of controllers) {
+        for (const [path, content] of files) sim.find(name).files.write(path, content, 0o600);
+        if (name === controllers[0]) sim.bootstrapController(name, config, { flags });
+        else sim.addSettled(name, "controller+worker", config, flags);
+    }
+    for (const name of workers) sim.addSettled(name, "worker", {}, mkectlFlags("worker", "v4.2.1"));
+    return new SimMke(sim.cluster, [
+        ...controllers.map((name) => hostEntry(sim.find(name).address)),
+        ...workers.map((name) => hostEntry(sim.find(name).address, "worker")),
+    ]);
 }
 
 function resource(plural: string, kind: string, namespaced: boolean): Resource {

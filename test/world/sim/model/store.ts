@@ -40,6 +40,7 @@ export const RESOURCES = {
     namespaces: { group: "", version: "v1", plural: "namespaces", kind: "Namespace", namespaced: false },
     nodes: { group: "", version: "v1", plural: "nodes", kind: "Node", namespaced: false },
     pods: { group: "", version: "v1", plural: "pods", kind: "Pod", namespaced: true },
+    configMaps: { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", namespaced: true },
     secrets: { group: "", version: "v1", plural: "secrets", kind: "Secret", namespaced: true },
     deployments: { group: "apps", version: "v1", plural: "deployments", kind: "Deployment", namespaced: true },
     statefulSets: { group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet", namespaced: true },

@@ -76,7 +76,9 @@ export const cleanUp: Program = (host, values) => {
     files.rmdirIfEmpty(posix.dirname(JOIN_GUARD_PATH));
     files.rmdirIfEmpty("/etc/k0s/containerd.d");
     files.rmdirIfEmpty("/etc/k0s");
-    for (const path of ["/var/log/containers", "/var/log/pods", "/var/lib/kubelet"]) files.removeTree(path);
+    for (const path of ["/var/log/containers", "/var/log/pods", "/var/lib/kubelet/device-plugins"])
+        files.removeTree(path);
+    files.rmdirIfEmpty("/var/lib/kubelet");
     if (values.get("K0S") !== "") files.remove(values.get("K0S"));
     return report;
 };

@@ -1,0 +1,91 @@
+/** The settings that mkectl gives a node (k0sproject/k0sctl#986; MKE 4 documentation, "kubelet"). */
+import { namesIn, splitFlag, valuesOf } from "../../model/flags";
+import type { HostFacts } from "../../model/host";
+import type { NodeInputs, Role } from "../../model/inputs";
+import type { MkeConfigObject } from "../../model/mke";
+import { MKE_VERSION_LABEL } from "../host/component-versions";
+import { runningDirectories } from "../host/directories";
+import { flagValue } from "../host/reset-files";
+import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
+import { unitOf } from "../state/scenario";
+
+const PROFILE = "--profile";
+
+export interface MkeFacts {
+    readonly config: MkeConfigObject;
+    /** Arguments of the helper controller's k0s service. */
+    readonly helperArgs: readonly string[];
+    /** The cluster has the role's default worker profile. A kubelet never starts with a missing one. */
+    readonly hasProfile: boolean;
+}
+
+/** Only what the program leaves unspecified. */
+export interface MkeDefaults {
+    readonly kubeletRootDir: string | undefined;
+    readonly profile: string | undefined;
+    readonly kubeletArgs: readonly string[];
+    readonly labels: Readonly<Record<string, string>>;
+}
+
+/** The profiles carry the structured fields of `spec.kubelet`, such as `maxPods` and the reserved resources. */
+export function defaultProfile(role: Role): string {
+    return role === "worker" ? "mke-default-worker" : "mke-default-manager";
+}
+
+/** mkectl defines both default profiles together. */
+export function usesMkeProfile(controllerArgs: readonly string[]): boolean {
+    return flagValue(controllerArgs, PROFILE) === defaultProfile("controller+worker");
+}
+
+export function mkeDefaults(inputs: NodeInputs, { config, helperArgs, hasProfile }: MkeFacts): MkeDefaults {
+    const { role, installFlags, labels } = inputs;
+    const { version, kubelet } = config;
+    const specified = [
+        ...namesIn(kubeletArgsIn(installFlags)),
+        ...(inputs.nodeName === undefined ? [] : ["--hostname-override"]),
+        ...(inputs.privateAddress === undefined ? [] : ["--node-ip"]),
+    ];
+    // Not every MkeConfig has the field; all nodes of a cluster share the directory.
+    const rootDir = kubelet?.rootDir ?? flagValue(helperArgs, "--kubelet-root-dir");
+    const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
+    return {
+        kubeletRootDir: inputs.kubeletRootDir === undefined ? rootDir : undefined,
+        profile: hasProfile && !namesIn(installFlags).includes(PROFILE) ? defaultProfile(role) : undefined,
+        kubeletArgs: (kubelet?.extraArgs ?? []).filter((arg) => !specified.includes(splitFlag(arg).name)),
+        labels: needsLabel ? { [MKE_VERSION_LABEL]: version } : {},
+    };
+}
+
+/** Inputs for `k0s install` only. MKE owns these settings afterwards, so an upgrade that changes them is not drift. */
+export function withMkeDefaults(inputs: NodeInputs, defaults: MkeDefaults | undefined): NodeInputs {
+    if (defaults === undefined) return inputs;
+    const { profile, kubeletArgs, labels } = defaults;
+    const flags = [
+        ...(profile === undefined ? [] : [`${PROFILE}=${profile}`]),
+        ...kubeletArgs.map((arg) => `${KUBELET_EXTRA_ARGS}=${arg}`),
+    ];
+    return { ...inputs, labels: { ...labels, ...inputs.labels }, installFlags: [...flags, ...inputs.installFlags] };
+}
+
+/** The defaults that an installed node lacks. Values of kubelet arguments are omitted because they may be secret. */
+export function missingDefaults(
+    { kubeletRootDir, profile, kubeletArgs, labels }: MkeDefaults,
+    host: HostFacts,
+    nodeLabels: Readonly<Record<string, string>>,
+): string[] {
+    const args = unitOf(host)?.args;
+    if (args === undefined) return [];
+    const differing = (name: string, wanted: string | undefined, found: string | undefined): string[] =>
+        wanted === undefined || wanted === found ? [] : [`${name}=${wanted}`];
+    const present = namesIn(kubeletArgsIn(args));
+    return [
+        ...differing("--kubelet-root-dir", kubeletRootDir, runningDirectories(host)?.kubeletRootDir),
+        ...differing(PROFILE, profile, flagValue(args, PROFILE)),
+        ...namesIn(kubeletArgs).flatMap((name) => (present.includes(name) ? [] : `kubelet argument ${name}`)),
+        ...Object.keys(labels).flatMap((key) => (key in nodeLabels ? [] : `label ${key}`)),
+    ];
+}
+
+function kubeletArgsIn(flags: readonly string[]): string[] {
+    return valuesOf(flags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(/\s+/));
+}

@@ -1,0 +1,95 @@
+/** Probes a host at the paths that its node uses, which the program does not have to specify (safety.md 15). */
+import { isDeepStrictEqual } from "node:util";
+import type { HostView, ProbePaths } from "../adapters/host";
+import type { Deadline } from "../basics/deadline";
+import { defined } from "../basics/defined";
+import { RefusedError } from "../basics/errors";
+import { runningDirectories } from "../decide/host/directories";
+import { inputsOnHost, withDirectories, withInstallPath } from "../decide/host/layout";
+import type { MkeDefaults } from "../decide/mke/node-defaults";
+import { isOtherMachine } from "../decide/state/identity";
+import { directory, labelValue } from "../inputs/kubernetes-text";
+import type { Directories, HostFacts } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
+import { readMkeDefaults } from "../stages/mke/node-defaults";
+import type { Operation } from "../stages/operation";
+import { commandDeadline } from "../stages/timing";
+import type { FoundOutputs } from "../state/outputs";
+
+export interface KnownLayout {
+    readonly inputs: NodeInputs;
+    readonly state: Pick<FoundOutputs, "directories" | "machineId">;
+}
+
+export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbePaths {
+    return { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) };
+}
+
+/** Where to probe first. */
+export function expectedPaths({ inputs, state }: KnownLayout): ProbePaths {
+    return probePaths(withDirectories(inputs, ifResettable(state.directories)));
+}
+
+/**
+ * Probes again if `first`, a probe of the expected paths, shows that the node uses others. Once an interrupted removal has deleted
+ * the service, only the state knows its directories.
+ */
+export async function followLayout(
+    target: HostView,
+    node: KnownLayout,
+    first: HostFacts,
+    deadline: Deadline,
+): Promise<HostFacts> {
+    const { machineId, directories } = node.state;
+    const stored = isOtherMachine(first, defined({ machineId })) ? undefined : directories;
+    const inputs = withDirectories(node.inputs, ifResettable(runningDirectories(first) ?? stored));
+    const paths = probePaths(first.binary === undefined ? withInstallPath(inputs, first) : inputs);
+    return isDeepStrictEqual(paths, expectedPaths(node)) ? first : target.probe(paths, deadline);
+}
+
+/** For a join only: probes MKE's kubelet directory on a host without k0s. A removal must never assume that directory. */
+export async function followMkeLayout(
+    target: HostView,
+    context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,
+    host: HostFacts,
+): Promise<HostFacts> {
+    if (runningDirectories(host) !== undefined) return host;
+    const inputs = inputsOnHost(context.inputs, host);
+    const defaults = await readMkeDefaults({ ...context, inputs });
+    if (defaults === undefined) return host;
+    requireValid(defaults, inputs);
+    const { kubeletRootDir } = defaults;
+    return kubeletRootDir === undefined
+        ? host
+        : target.probe(probePaths({ ...inputs, kubeletRootDir }), commandDeadline());
+}
+
+/** A reset empties discovered directories too, so they must satisfy the rules for the inputs. */
+function ifResettable(found: Directories | undefined): Directories | undefined {
+    return found !== undefined && (directory(found.dataDir) ?? rootProblem(found)) === undefined ? found : undefined;
+}
+
+function rootProblem({ dataDir, kubeletRootDir }: Directories): string | undefined {
+    if (kubeletRootDir === undefined) return undefined;
+    return (
+        directory(kubeletRootDir) ??
+        (`${dataDir}/`.startsWith(`${kubeletRootDir}/`) ? "must not contain dataDir" : undefined)
+    );
+}
+
+function requireValid({ kubeletRootDir, kubeletArgs, labels }: MkeDefaults, { host, dataDir }: NodeInputs): void {
+    const spaces = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
+    const checks = [
+        ["spec.kubelet.kubeletRootDir", "kubeletRootDir", rootProblem({ dataDir, kubeletRootDir })],
+        ["spec.kubelet.extraArgs", "installFlags", spaces],
+        ...Object.entries(labels).map(([key, value]) => ["spec.version", `labels["${key}"]`, labelValue(value)]),
+    ];
+    const [field, input, problem] = checks.find(([, , found]) => found !== undefined) ?? [];
+    if (problem === undefined) return;
+    throw new RefusedError({
+        stage: "checking MkeConfig",
+        host,
+        what: `${field} ${problem}`,
+        advice: `Correct MkeConfig (kubectl -n mke edit mkeconfig mke), or override the value with \`${input}\`.`,
+    });
+}

@@ -1,0 +1,62 @@
+import type { Kube } from "../../adapters/kube";
+import { MkeError, reasonOf } from "../../basics/errors";
+import {
+    defaultProfile,
+    type MkeDefaults,
+    mkeDefaults,
+    type MkeFacts,
+    missingDefaults,
+    usesMkeProfile,
+} from "../../decide/mke/node-defaults";
+import type { Role } from "../../model/inputs";
+import { nodeNamed } from "../../model/named";
+import { hasMke, type HostOperation, type Operation, runsWorkloads } from "../operation";
+
+type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;
+
+/** Undefined without an MkeConfig, and for a node without a kubelet. */
+export async function readMkeDefaults(context: Context, read = readFacts): Promise<MkeDefaults | undefined> {
+    const facts = hasMke(context) && runsWorkloads(context) ? await read(context) : undefined;
+    return facts && mkeDefaults(context.inputs, facts);
+}
+
+async function readFacts({ inputs, cluster: { kube, helperFacts } }: Context): Promise<MkeFacts | undefined> {
+    const config = await kube.mke.config();
+    if (config === undefined) return undefined;
+    const { args: helperArgs = [], k0sVersion } = helperFacts;
+    const hasProfile =
+        usesMkeProfile(helperArgs) || (await kube.mke.hasWorkerProfile(defaultProfile(inputs.role), k0sVersion));
+    return { config, helperArgs, hasProfile };
+}
+
+/** MkeConfig lists every host, so reading it for each node would make a refresh quadratic. */
+const cache = new WeakMap<Kube, Map<Role, Promise<MkeFacts | undefined>>>();
+
+function cachedFacts(context: Context): Promise<MkeFacts | undefined> {
+    const { cluster, inputs } = context;
+    const byRole = cache.get(cluster.kube) ?? new Map<Role, Promise<MkeFacts | undefined>>();
+    const facts = byRole.get(inputs.role) ?? readFacts(context);
+    cache.set(cluster.kube, byRole.set(inputs.role, facts));
+    return facts;
+}
+
+/** Logs which of MKE's settings an existing node lacks. This is not drift: it never restarts or replaces the node. */
+export async function warnOfMissingDefaults(
+    context: Context & Pick<HostOperation, "hostFacts" | "nodeName" | "log">,
+): Promise<void> {
+    const { hostFacts, clusterFacts, nodeName, log } = context;
+    const defaults = await readMkeDefaults(context, cachedFacts).catch((error: unknown) => {
+        if (!(error instanceof MkeError)) throw error;
+        log.line(`could not compare the node's settings with MkeConfig: ${reasonOf(error)}`);
+        return undefined;
+    });
+    if (defaults === undefined) return;
+    const node = nodeNamed(clusterFacts.nodes, nodeName);
+    const missing = node === undefined ? [] : missingDefaults(defaults, hostFacts, node.labels);
+    if (missing.length === 0) return;
+    log.line(
+        `warning: the node lacks MKE's default settings (${missing.join(", ")}), on which CSI drivers and kubelet limits may depend. ` +
+            "It is left unchanged. To apply them, replace the node by changing `triggers`; to keep its own values, specify them in the program.",
+        "quiet",
+    );
+}
