@@ -5,7 +5,7 @@
 # LAB_EXTERNAL: the cluster's spec.api.externalAddress, where a balancer for 6443 and 9443 must listen already
 # (balancer.ts); without it the cluster has none, and what joins depends on the controller that made the token.
 # LAB_ONLY_BIND=true: spec.api.onlyBindToAddress; nothing of the API listens on loopback then.
-# LAB_DIR as for lab.sh. Takes about 25 s.
+# LAB_FLAGS: flags of k0s install, if the defaults do not suit this k0s. LAB_DIR as for lab.sh. Takes about 25 s.
 set -euo pipefail
 [ $# -eq 2 ] || { sed -n 2,8p "$0"; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
@@ -14,6 +14,7 @@ on() { "$here/lab.sh" ssh "$address" "$@"; }
 
 # k0s looks for everything that is not embedded in /usr/local/bin; what cannot run without a registry is off.
 disabled=konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node
+flags=${LAB_FLAGS:---ignore-pre-flight-checks=true --profile=lab --disable-components=$disabled}
 
 edits=()
 if [ -n "$external" ]; then edits+=(-e "s/EXTERNAL/$external/g"); else edits+=(-e '/externalAddress/d; s/, EXTERNAL//'); fi
@@ -22,7 +23,7 @@ config=$(sed "${edits[@]}" -e "s/ADDRESS/$address/g" "$here/k0s.yaml")
 
 on 'cat > /usr/local/bin/.k0s.new && chmod 755 /usr/local/bin/.k0s.new && mv /usr/local/bin/.k0s.new /usr/local/bin/k0s' < "$binary"
 on 'mkdir -p /etc/k0s && cat > /etc/k0s/k0s.yaml && chmod 600 /etc/k0s/k0s.yaml' <<< "$config"
-on "k0s install controller --config /etc/k0s/k0s.yaml --enable-worker --ignore-pre-flight-checks=true --profile=lab --disable-components=$disabled && systemctl start k0scontroller"
+on "k0s install controller --config /etc/k0s/k0s.yaml --enable-worker $flags && systemctl start k0scontroller"
 
 end=$((SECONDS + ${LAB_TIMEOUT:-180}))
 ready='{.status.conditions[?(@.type=="Ready")].status}'

@@ -30,6 +30,8 @@ export interface LabOptions {
     readonly external?: boolean;
     /** The API listens on its address alone, not on loopback. Default false. */
     readonly onlyBindToAddress?: boolean;
+    /** Installs the first controller in place of first-controller.sh. */
+    readonly bootstrap?: (machine: Machine) => Promise<void>;
     /** Instead of an engine whose output is shown. */
     readonly engine?: EngineOptions;
 }
@@ -60,7 +62,7 @@ export class Lab {
         await machines.placeImage(first, join(folder, "image.tar"));
         const balancers = external ? await Promise.all([6443, 9443].map((port) => balance(port, controllers))) : [];
         const externalAddress = external ? GATEWAY : undefined;
-        await machines.startFirstController(first, { externalAddress, onlyBindToAddress });
+        await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
         console.log(`lab: k0s ${(await machines.on(first, "k0s version")).trim()}`);
         const show = (text: string): boolean => process.stdout.write(text);
         const engine = await Engine.start(cli, { name: "lab", ...(options.engine ?? { show }) });
@@ -115,7 +117,7 @@ export class Lab {
         return {
             connection,
             cluster: { controllers: helpers.map((host) => ({ host, connection })) },
-            preflight: { cgroupV2: false, minDiskMiB: false as const },
+            preflight: { cgroupV2: machines.PREFLIGHT_FLAGS.length === 0, minDiskMiB: false as const },
             timeouts: TIMEOUTS,
         };
     }

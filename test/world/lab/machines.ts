@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { copyFile, mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -10,6 +10,12 @@ const SCRIPTS = join(__dirname, "../../../../test/world/lab");
 export const LAB_DIR = process.env["LAB_DIR"] ?? "/tmp/mke-lab";
 /** This host's address on the machines' network, which is a /24. */
 export const GATEWAY = process.env["LAB_GATEWAY"] ?? "10.77.0.1";
+
+const K0S_BINARY = process.env["K0S_BINARY"];
+const INSTALL_HELP =
+    K0S_BINARY === undefined
+        ? undefined
+        : execFileSync(K0S_BINARY, ["install", "controller", "--help"], { encoding: "utf8" });
 
 export interface Machine {
     readonly name: string;
@@ -31,12 +37,19 @@ export function machineAt(name: string, lastByte: number): Machine {
     return { name, address: addressAt(lastByte) };
 }
 
-/** What this kind of machine needs: no images can be pulled, and cgroup v1 is common on hosts of machines in machines. */
-export const WORKER_FLAGS = ["--ignore-pre-flight-checks=true", "--profile=lab"];
-export const CONTROLLER_FLAGS = [
-    ...WORKER_FLAGS,
-    "--disable-components=konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node",
-];
+/** k0s 1.35 and later reject cgroup v1, which lab hosts often have. Older versions of `k0s install` do not have the flag. */
+export const PREFLIGHT_FLAGS = installAccepts("--ignore-pre-flight-checks") ? ["--ignore-pre-flight-checks=true"] : [];
+/** The lab cannot pull images. */
+export const DISABLED_COMPONENTS =
+    "konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node"
+        .split(",")
+        .filter(installAccepts);
+export const WORKER_FLAGS = [...PREFLIGHT_FLAGS, "--profile=lab"];
+export const CONTROLLER_FLAGS = [...WORKER_FLAGS, `--disable-components=${DISABLED_COMPONENTS.join(",")}`];
+
+function installAccepts(word: string): boolean {
+    return INSTALL_HELP?.includes(word) ?? true;
+}
 
 /** Boots real machines (systemd, sshd, own address and disk) through lab.sh. */
 export async function bootMachine({ name, address }: Machine): Promise<void> {
@@ -75,7 +88,12 @@ export interface FirstController {
 /** Installs the first controller, which the provider never does. */
 export async function startFirstController({ name, address }: Machine, options: FirstController = {}): Promise<void> {
     const { externalAddress, onlyBindToAddress = false } = options;
-    const env = { ...process.env, LAB_EXTERNAL: externalAddress, LAB_ONLY_BIND: String(onlyBindToAddress) };
+    const env = {
+        ...process.env,
+        LAB_EXTERNAL: externalAddress,
+        LAB_FLAGS: CONTROLLER_FLAGS.join(" "),
+        LAB_ONLY_BIND: String(onlyBindToAddress),
+    };
     await run("bash", [join(SCRIPTS, "first-controller.sh"), name, address], { env });
 }
 

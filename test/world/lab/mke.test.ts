@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { before, it } from "mocha";
+import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
+import { KUBELET_ROOT } from "../support/mkectl";
+import { assertCluster } from "./checks";
+import { describeOnOwnLab, type Lab } from "./lab";
+import { bootMachine, c1, c2, c3, c4, c5, type Machine, machineAt, on, PREFLIGHT_FLAGS, w1 } from "./machines";
+import { createMkeConfig, installLikeMkectl, MAX_PODS, MKE_VERSION } from "./mkectl";
+
+const OLD = [c1, c2, c3] as const;
+const NEW = [c4, c5, machineAt("c6", 16)] as const;
+const w2 = machineAt("w2", 22);
+const SECRET = "stored-before-the-replacement";
+const READ_FROM_ETCD =
+    "cd /var/lib/k0s/pki && etcdctl --endpoints=https://127.0.0.1:2379 --cacert=etcd/ca.crt " +
+    "--cert=apiserver-etcd-client.crt --key=apiserver-etcd-client.key get /registry/secrets/default/kept";
+
+const bootstrap = (machine: Machine): Promise<void> => installLikeMkectl(machine, "controller");
+
+describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap }, (lab) => {
+    before("builds the cluster", async () => {
+        for (const machine of [c2, c3, w1])
+            await installLikeMkectl(machine, machine === w1 ? "worker" : "controller", c1);
+        await createMkeConfig(OLD, [w1]);
+        await on(c1, `k0s kubectl create secret generic kept --from-literal=value=${SECRET}`);
+    });
+
+    it("is adopted from hosts and credentials, without a restart or drift", async () => {
+        const invocations = (): Promise<string[]> =>
+            Promise.all([...OLD, w1].map((one) => on(one, "systemctl show -p InvocationID k0scontroller k0sworker")));
+        const started = await invocations();
+        assert.deepEqual((await lab().engine.up(program(lab(), OLD, w1))).changes, { create: 5 });
+        assert.deepEqual((await lab().engine.up(program(lab(), OLD, w1), { refresh: true })).changes, { same: 5 });
+        assert.deepEqual(await invocations(), started);
+        assert.doesNotMatch(lab().said, /lacks MKE/);
+    });
+
+    it("replaces all controllers and the worker in one up, keeping their settings", async () => {
+        const [manager, worker] = [await settingsOf(c2, c1), await settingsOf(w1, c1)];
+        assert.deepEqual([manager.node, worker.node], [`${MAX_PODS.controller},${MKE_VERSION}`, `${MAX_PODS.worker},`]);
+        for (const machine of [...NEW, w2]) await bootMachine(machine);
+        lab().controllers.push(...NEW);
+        await lab().engine.up(program(lab(), NEW, w2));
+        await assertCluster({ controllers: NEW, workers: [w2], blank: [...OLD, w1] });
+        for (const machine of NEW) assert.deepEqual(await settingsOf(machine, c4), manager);
+        assert.deepEqual(await settingsOf(w2, c4), worker);
+        for (const machine of [...OLD, w1]) assert.equal(await on(machine, `ls -A ${KUBELET_ROOT} || true`), "");
+        const listed = await on(c4, "k0s kubectl -n mke get mkeconfig mke -o jsonpath='{.spec.hosts[*].ssh.address}'");
+        assert.deepEqual(
+            listed.split(" ").sort(),
+            [...NEW, w2].map(({ address }) => address),
+        );
+    });
+
+    it("serves the encrypted Secret through each new controller", async () => {
+        assert.match(await on(c4, READ_FROM_ETCD), /k8s:enc:aescbc:v1:key1/);
+        for (const machine of NEW) {
+            const get = `k0s kubectl --server=https://${machine.address}:6443 get secret kept -o jsonpath={.data.value}`;
+            assert.equal(await on(machine, `${get} | base64 -d`), SECRET);
+        }
+    });
+});
+
+function program(lab: Lab, controllers: readonly Machine[], worker: Machine): () => Promise<void> {
+    return () => {
+        const args = { ...lab.inputs(controllers.map(({ address }) => address)), installFlags: PREFLIGHT_FLAGS };
+        controllers.forEach(({ address }, i) => new MkeControllerNode(`manager-${i}`, { ...args, host: address }));
+        new MkeWorkerNode("worker", { ...args, host: worker.address });
+        return Promise.resolve();
+    };
+}
+
+/** The arguments of the running k0s, and the Node's pod capacity and version label. */
+async function settingsOf(machine: Machine, via: Machine): Promise<{ args: string[]; node: string }> {
+    const { Args } = JSON.parse(await on(machine, "k0s status -o json")) as { Args: string[] };
+    const fields = "{.status.capacity.pods},{.metadata.labels.mke/version}";
+    return { args: Args.sort(), node: await on(via, `k0s kubectl get node ${machine.name} -o jsonpath='${fields}'`) };
+}
