@@ -8,8 +8,9 @@ import { hasHeartbeat } from "../decide/state/alive";
 import type { Bag } from "../model/bag";
 import type { ClusterFacts, WorkerServer } from "../model/cluster";
 import { inputsOf } from "../state/outputs";
-import { openTarget, probePaths, type Session } from "./session";
+import { openTarget, type Session } from "./session";
 import { resolveServers } from "./worker-servers";
+import { probePaths } from "./layout";
 
 const CONCURRENCY = 32;
 const TOTAL_SECONDS = 60;
