@@ -87,11 +87,7 @@ describe("a server that makes it hard", () => {
         const port = await listening(createServer((socket) => void socket.write("SSH-2.0-Slow\r\n")));
         const login = sshd.connection({ port, dialErrorLimit: 0 });
         // A busy machine may need all of a second until it hears anything.
-        for (
-            let perDialTimeout = 1, said = "";
-            !said.includes("the login did not come to its end");
-            perDialTimeout *= 2
-        ) {
+        for (let perDialTimeout = 1, said = ""; !said.includes("the SSH login did not complete"); perDialTimeout *= 2) {
             said = await failure(pool.endpoint(HOST, { ...login, perDialTimeout }).hostKeyFingerprint(soon()));
             assert.match(said, /connection\.perDialTimeout|no response on port/);
         }
