@@ -13,6 +13,7 @@ import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { LOCK_NAMESPACE, LOCK_SELECTOR, movedHere, TransitionWatch } from "../../lock";
 import { counted } from "../../basics/text";
+import { nodeNamed } from "../../model/named";
 import type { Topic } from "../../model/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
@@ -28,12 +29,19 @@ export const requireStableCluster = stage(
     ({ timeouts }) => timeouts.ready,
     async (operation: Operation, exempt: Exempt, deadline: Deadline) => {
         const watch = watchOthers(operation);
+        let isFirst = true;
         await waitFor<true>({
             stage: "checking the cluster",
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
             look: async () => {
+                const mayReuse = isFirst && hasRecentFacts(operation);
+                isFirst = false;
+                if (mayReuse) {
+                    const { facts, moving } = await look(operation, exempt, watch, deadline, operation.clusterFacts);
+                    if (clusterProblems(facts, moving).length === 0) return { done: true };
+                }
                 const problems = await findProblems(operation, exempt, watch, deadline);
                 const lasting = problems.filter((problem) => !problem.transient);
                 if (lasting.length > 0) throw refusal(operation, lasting);
@@ -96,6 +104,15 @@ function describeDifference(expected: readonly bigint[], found: readonly bigint[
     return all.length === 0 ? undefined : `member ${all.join(", member ")}`;
 }
 
+/** Milliseconds; less than the time Kubernetes takes to mark a Node NotReady. */
+const RECENT = 30_000;
+
+/** A joining worker cannot endanger quorum, so a healthy result from under its lock saves listing every Node again. */
+function hasRecentFacts({ kind, nodeName, cluster, clusterFacts }: Operation): boolean {
+    const isJoiningWorker = kind === "worker" && nodeNamed(clusterFacts.nodes, nodeName) === undefined;
+    return isJoiningWorker && cluster.kube.now() - clusterFacts.now < RECENT;
+}
+
 function watchOthers({ held }: Operation): TransitionWatch {
     return new TransitionWatch(held.lease.holder);
 }
@@ -116,9 +133,10 @@ async function look(
     exempt: Exempt,
     watch: TransitionWatch,
     deadline: Deadline,
+    known?: ClusterFacts,
 ): Promise<{ readonly facts: ClusterFacts; readonly moving: Exempt }> {
     const [facts, leases] = await Promise.all([
-        readCluster(cluster, { lease: held.lease }, deadline),
+        known ?? readCluster(cluster, { lease: held.lease }, deadline),
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
     const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
