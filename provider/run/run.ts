@@ -1,4 +1,4 @@
-import { addressesOf, shareAddress } from "../model/addresses";
+import { addressesOf, isSameMachine, shareAddress } from "../model/addresses";
 import type { Bag } from "../model/bag";
 import type { HostFacts } from "../model/host";
 import { Beside } from "./beside";
@@ -50,7 +50,7 @@ export class Run {
     /** Notes that this machine joins. Answers the address of another one with its id that joins in this run; undefined: none. */
     claimMachine(host: HostFacts): string | undefined {
         const known = this.joining.get(host.machineId);
-        const isTwin = known !== undefined && !shareAddress(addressesOf(known), addressesOf(host));
+        const isTwin = known !== undefined && !isSameMachine(known, host);
         if (isTwin) return known.address;
         if (host.machineId !== "") this.joining.set(host.machineId, host);
         return undefined;
