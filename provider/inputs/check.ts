@@ -6,6 +6,7 @@ import { withLogins, withoutRepeatedLogins } from "./controllers";
 import { filesInPlace } from "./host-files";
 import { isEncrypted, privateKey as keyText } from "./key-text";
 import { k0sConfiguration } from "./k0s-configuration";
+import { checkAlias } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
 import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
@@ -110,17 +111,22 @@ function combinations(inputs: Bag, report: Report): void {
 
 function logins(inputs: Bag, report: Report): void {
     login(inputs["connection"], "connection", report);
+    checkAlias(inputs["host"], inputs["connection"], "host", report);
     const { connection, controllers } = bagOf(inputs["cluster"]);
     login(connection, "cluster.connection", report);
     if (!Array.isArray(controllers)) return;
     controllers.forEach((controller, i) => {
-        login(bagOf(controller)["connection"], `cluster.controllers[${i}].connection`, report);
+        const at = `cluster.controllers[${i}]`;
+        const { host = controller as unknown, connection: own } = bagOf(controller);
+        login(own, `${at}.connection`, report);
+        checkAlias(host, own ?? connection, isBag(controller) ? `${at}.host` : at, report);
     });
 }
 
 function login(value: unknown, at: string, report: Report): void {
     const { privateKey, privateKeyPassword, proxy } = bagOf(value);
     if (proxy !== undefined) login(proxy, `${at}.proxy`, report);
+    checkAlias(bagOf(proxy)["host"], undefined, `${at}.proxy.host`, report);
     if (privateKey === undefined && privateKeyPassword !== undefined) {
         report(`${at}.privateKeyPassword`, "is given without a privateKey");
     }

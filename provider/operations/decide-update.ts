@@ -76,7 +76,8 @@ function cannotRepair(
  */
 function otherHostKey({ inputs }: Session, { unreachable = "" }: Situation, begun: boolean): Refusal {
     const isNamed = inputs.connection.hostKey !== undefined;
-    const old = isNamed ? "" : ", and the node in the state is alive";
+    // With openSsh the expected key may come from known_hosts, which also applies to a dead node.
+    const old = isNamed || Boolean(inputs.connection.openSsh) ? "" : ", and the node in the state is alive";
     return {
         ...refuse(`the host shows a different SSH host key than expected${old}`, [firstLine(unreachable)]),
         stage: "repairing",

@@ -27,6 +27,8 @@ describe("a node with connection.openSsh", () => {
             [{ connection: { openSsh: true, user: "a;b" } }, "connection.user"],
             [{ connection: { openSsh: { configFile: "a;b" } } }, "connection.openSsh.configFile"],
             [{ connection: { openSsh: { options: { "User x": "y" } } } }, "connection.openSsh.options"],
+            [{ host: "my_alias" }, "host"],
+            [{ cluster: { controllers: ["my_alias"] } }, "cluster.controllers[0]"],
         ] as const) {
             const { failures } = check("worker", { ...PROGRAM, ...changes });
             assert.deepEqual(
