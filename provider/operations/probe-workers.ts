@@ -10,7 +10,7 @@ import type { ClusterFacts, WorkerServer } from "../model/cluster";
 import { inputsOf } from "../state/outputs";
 import { openTarget, type Session } from "./session";
 import { resolveServers } from "./worker-servers";
-import { probePaths } from "./layout";
+import { expectedPaths } from "./layout";
 
 const CONCURRENCY = 32;
 const TOTAL_SECONDS = 60;
@@ -50,7 +50,7 @@ async function probeWorker(state: Bag, deadline: Deadline): Promise<WorkerServer
     const inputs = inputsOf(state);
     try {
         const host = openTarget({ inputs, state });
-        const facts = await host.probe(probePaths(inputs), deadline);
+        const facts = await host.probe(expectedPaths({ inputs, state }), deadline);
         const url = facts.machineId === state["machineId"] ? serverInUse(facts) : undefined;
         if (url === undefined) return undefined;
         const [addresses] = Object.values(await resolveServers(host, [url], deadline));
