@@ -55,16 +55,16 @@ export function lifecycleIn(value: unknown): Lifecycle {
 
 /**
  * The node's key in that component; undefined if it is not provably a child. Without a recorded component only the name can tell, and
- * `worker-gpu-a` could belong to `worker` or to `worker-gpu`: a key with a hyphen counts only if it is the node's address.
+ * `worker-gpu-a` could belong to `worker` or to `worker-gpu`: a key with a hyphen counts only if it is the node's address or name.
  */
 export function keyIn(
     component: string,
-    { owner, host, lifecycle }: Pick<DepartingNode, "owner" | "host" | "lifecycle">,
+    { owner, host, nodeName, lifecycle }: Pick<DepartingNode, "nodeName" | "owner" | "host" | "lifecycle">,
 ): string | undefined {
     if (!owner.startsWith(component)) return undefined;
     const key = owner.slice(component.length);
     if (lifecycle?.component !== undefined) return lifecycle.component === component ? key : undefined;
-    return !key.includes("-") || shareAddress([key], [host]) ? key : undefined;
+    return !key.includes("-") || shareAddress([key], [host]) || key.split(".")[0] === nodeName ? key : undefined;
 }
 
 export const REMOVE_UNREACHABLE = "PULUMI_MKE_REMOVE_UNREACHABLE";

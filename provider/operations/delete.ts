@@ -20,6 +20,8 @@ import { notReset, takeOut } from "./take-out";
 import { operationOf, type Way, withHost } from "./under-lock";
 import { ConnectionError } from "../basics/errors";
 import { withStateDeleteAdvice } from "./cluster-gone";
+import { tracesOf } from "../decide/state/dead";
+import { memberIdToHex } from "../model/cluster";
 
 /**
  * Takes a node out of its cluster and resets its machine. Fails before anything is touched when the cluster would not
@@ -31,7 +33,7 @@ export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
     const inputs = run.removalInputs(outs, inputsOf(outs));
     const node: Node = { inputs, run, state: outs, progress: newProgress(outs.installedBinary) };
     const itself: Removal = {
-        ...{ kind, clusterId: outs.clusterId, nodeName: outs.nodeName, host: outs.host },
+        ...{ kind, clusterId: outs.clusterId, nodeName: outs.nodeName, host: outs.host, memberId: outs.memberId },
         get hasBegun() {
             return node.progress.begun;
         },
@@ -66,21 +68,27 @@ function removing(node: Node, outs: NodeOutputs, itself: Removal): Work<RemovePl
         remembered: { ...outs, leaves: true },
         others: (session) => {
             if (isLast(session)) return beside.endBeforeLast(itself);
-            return isController ? beside.endBefore(itself) : [];
+            return isController ? [...beside.endBefore(itself), ...beside.unblocking(itself)] : [];
         },
-        decide: (session, { situation, record }) =>
-            orNothing(
-                session,
-                isLast(session)
-                    ? decideEnd(session, situation, knowledgeOf(outs))
-                    : decideRemove(session, situation, knowledgeOf(outs, record)),
-            ),
+        decide: (session, { situation, record }) => {
+            if (isLast(session)) return orNothing(session, decideEnd(session, situation, knowledgeOf(outs)));
+            itself.blockedBy = blockersOf(outs, situation);
+            const plan = decideRemove(session, situation, knowledgeOf(outs, record));
+            const mayPass = isRefusal(plan) && plan.topic === "quorum" && beside.unblocking(itself).length > 0;
+            return mayPass ? { ...plan, passesWithOthers: true } : orNothing(session, plan);
+        },
         act: async ({ situation, plan }, way) => {
             if (plan.kind === "end-cluster") return end(node, outs, situation, way);
             await takeOut(node, outs, { situation, plan }, way);
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
     };
+}
+
+/** A healthy controller cannot leave beside an unhealthy one; if this run removes both, the unhealthy one goes first. */
+function blockersOf({ memberId }: NodeOutputs, { cluster }: Situation): string[] {
+    if (tracesOf({ memberId }, cluster).member?.health !== "healthy") return [];
+    return cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
 }
 
 async function end(node: Node, outs: NodeOutputs, situation: Situation, way: Way): Promise<void> {

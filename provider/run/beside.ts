@@ -15,6 +15,10 @@ export interface Removal {
     readonly host: string;
     /** It changes something by now, and waits for no other operation before its end. */
     readonly hasBegun: boolean;
+    /** Hexadecimal. */
+    readonly memberId?: string | undefined;
+    /** Unhealthy members that block this removal of a healthy one, as last seen. */
+    blockedBy?: readonly string[];
 }
 
 /** A worker's add or update that has not ended. */
@@ -57,6 +61,14 @@ export class Beside {
             kind === "worker" && clusterId === itself.clusterId;
         const workers = [...this.removals].filter(isWorkerOf);
         return [...workers.map(({ nodeName }) => nodeName), ...this.worksBeside(itself)];
+    }
+
+    /** Removals of the unhealthy members that block this one, by name. Those that are blocked themselves do not count, so no two wait for each other. */
+    unblocking({ clusterId, blockedBy = [] }: Removal): string[] {
+        return [...this.removals]
+            .filter((other) => other.clusterId === clusterId && (other.blockedBy ?? []).length === 0)
+            .filter(({ memberId }) => memberId !== undefined && blockedBy.includes(memberId))
+            .map(({ nodeName }) => nodeName);
     }
 
     /** What has to end before the last controller may go, and its cluster with it, by name. */

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { World } from "../support/interruption";
-import { newRun } from "../support/provider";
+import { controller, newRun } from "../support/provider";
 import { replaceNode, type Stored } from "../support/replacement";
 import { failFast } from "./fail-fast";
 import { RESOURCES } from "./index";
@@ -103,6 +103,18 @@ describe("a successor and its unreachable predecessor", function () {
             });
         });
         await refused(/proving that the predecessor is dead/);
+    });
+
+    it("removes a dead controller before a healthy one that the same run deletes", async () => {
+        await adopt("c3", PERMITTED);
+        const healthy = await world.create("c2", {
+            ...login(),
+            cluster: { controllers: [world.sim.find("c1").address], ...login() },
+        });
+        await powerOff();
+        const slow = { ...old.outs, connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 4 } };
+        await Promise.all([controller.delete(healthy.id, healthy.outs), controller.delete(old.id, slow)]);
+        assert.deepEqual(world.sim.memberNames(), ["c1"]);
     });
 
     it("stores settings while the host is down and keeps the drift, but refuses a change that needs the host", async () => {
