@@ -93,6 +93,6 @@ export interface ClusterArgs {
     caFingerprint?: Input<string>;
     /** Removing a healthy controller is refused, before any change, if fewer healthy controllers than this would remain. Default: 1. */
     minControllers?: Input<number>;
-    /** Adding a controller is refused, before any change, if the cluster would have more controllers than this. Default: 7. */
+    /** Adding a controller is refused, before any change, if the cluster would have more controllers than this. Default: 7, plus room for the new controllers during a replacement. */
     maxControllers?: Input<number>;
 }

@@ -11,6 +11,7 @@ import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
 import { type Figure, tableOf } from "./table";
 import type { ClusterSize } from "./world";
+import { replaceDeadController } from "./dead-controller";
 
 const CONTROLLERS = 3;
 
@@ -27,6 +28,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     copy: copyProgram,
     files: async () => readHostsFiles(),
     real: async () => {
+        figures.push(...(await replaceDeadController()));
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
         console.log("real hosts are not measured: K0S_BINARY is not set");
