@@ -212,7 +212,10 @@ export interface NodeArgs {
     timeouts?: Input<TimeoutArgs>;
     /** What the host must have. */
     preflight?: Input<PreflightArgs>;
-    /** A removal whose host does not answer: `fail`, or `remove-from-cluster` to take it out on the cluster's side where etcd's quorum permits; its machine is then left as it is. Default `fail`. */
+    /**
+     * What to do if a node must be removed and its host is unreachable. `"remove-from-cluster"` removes it from etcd and Kubernetes if quorum
+     * permits, without resetting the machine, and lets a new node remove its dead predecessor before joining. Default `fail`.
+     */
     onUnreachable?: Input<"fail" | "remove-from-cluster">;
     /**
      * A host that is already a node of this cluster: `unmarked` takes it over if nobody owns it, `takeOver` also from another owner,

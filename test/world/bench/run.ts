@@ -26,9 +26,9 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
     adopt: (options) => atEachSize(options, [300], adoptNodes),
     copy: copyProgram,
+    dead: replaceDeadController,
     files: async () => readHostsFiles(),
     real: async () => {
-        figures.push(...(await replaceDeadController()));
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
         console.log("real hosts are not measured: K0S_BINARY is not set");
