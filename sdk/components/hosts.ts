@@ -35,7 +35,13 @@ export interface Machine {
     dependsOn?: pulumi.CustomResourceOptions["dependsOn"];
 }
 
-/** Makes the machine of a host. `name`: a name for its resource, `<component>-<key>`; `key`: that of the host. */
+/**
+ * Creates the machine of a host. `name` is a resource name, `<component>-<key>`, and `key` is the host's key in `hosts`.
+ *
+ * **Warning: in-place updates of the machine bypass the node, and can hit all machines at once.** A new OpenStack image erases every
+ * disk, etcd included; a new EC2 `instanceType` stops every instance. Add `replaceOnChanges` to `options` for inputs that erase the
+ * disk and, on controllers, for inputs that restart the machine. See docs/guides/changing-machines.md.
+ */
 export type MakeMachine = (name: string, options: MachineOptions, key: string) => Machine;
 
 /** A host with what is known of it in any case, and `name`, that of its node's resource. */

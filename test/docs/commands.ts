@@ -17,7 +17,12 @@ const MACHINE = "it is typed on a machine of the reader's own";
 const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
 const COPIED = "it is typed in a copy of the example";
-const QUICK_START = e2e("printed-programs", 'blocksOf("README.md"');
+const QUICK_START = e2e("printed-programs", 'blocksOf("examples/README.md"');
+const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: 'commandsOf("README.md")' };
+const FROM_EMPTY_FOLDER = cannot("it needs lab machines", {
+    file: "test/world/lab/readme.test.ts",
+    words: 'blocksOf("README.md"',
+});
 const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
 const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
 const ADOPTING = e2e("adopting-guide", "await engine.up(programOf(scene))");
@@ -28,15 +33,18 @@ const FROM_AGENT = e2e("keys", "withEnvironment({ SSH_AUTH_SOCK: agent.socket }"
 /** Every command of README, CONTRIBUTING and the guides, in their order. */
 export const COMMANDS: Readonly<Record<string, readonly (readonly [command: string, trial: Trial])[]>> = {
     "README.md": [
+        ['npm install "git+$REPO"', INSTALLED],
+        ["pulumi up", cannot(MACHINES, INSTALLED)],
         ["npm ci && npm run demo", ci("npm run demo")],
-        ["npm ci", ci("npm ci")],
-        ["pulumi stack init dev", QUICK_START],
-        ["pulumi config set mke:controller 10.77.0.11", QUICK_START],
-        ["pulumi config set mke:user root", QUICK_START],
-        ["pulumi config set --secret mke:privateKey < ~/.ssh/id_ed25519", QUICK_START],
-        ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
-        ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.js"))],
         ["npm test", ci("tests npm test")],
+        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", FROM_EMPTY_FOLDER],
+        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, FROM_EMPTY_FOLDER],
+        ['npm pack "git+$REPO"', INSTALLED],
+        ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
+        ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
+        ["npx --no-install pulumi-mke convert hosts.yaml > index.ts", FROM_EMPTY_FOLDER],
+        ["pulumi stack init prod", FROM_EMPTY_FOLDER],
+        ["pulumi up", FROM_EMPTY_FOLDER],
     ],
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],
@@ -62,6 +70,12 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
             cannot(MACHINES, e2e("adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }")),
         ],
         ["pulumi refresh", cannot(MACHINES, e2e("adopting-guide", "await engine.refresh(), { same: 6 }"))],
+    ],
+    "docs/guides/changing-machines.md": [
+        ["kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", cannot(MACHINE)],
+        ["pulumi config set workerType-a m6i.4xlarge", cannot(MACHINES, example("clouds", '"mke:workerType-a"'))],
+        ["pulumi up", cannot(MACHINES, example("clouds", "cloud.disrupted"))],
+        ["kubectl wait --for=condition=Ready node/NODE --timeout=10m && kubectl uncordon NODE", cannot(MACHINE)],
     ],
     "docs/guides/components.md": [
         [
@@ -160,13 +174,17 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ],
     "examples/README.md": [
         ["cp -r examples/ec2 my-cluster && cd my-cluster", cannot(COPIED)],
-        [
-            "npm install",
-            cannot(REGISTRY, { file: "test/docs/examples.test.ts", words: "every package that they import" }),
-        ],
+        ['npm install "git+$REPO"', INSTALLED],
         ["pulumi stack init prod", QUICK_START],
         ["pulumi config set --secret privateKey < ~/.ssh/id_ed25519", QUICK_START],
         ["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))],
+        ["npm ci", ci("npm ci")],
+        ["pulumi stack init dev", QUICK_START],
+        ["pulumi config set mke:controller 10.77.0.11", QUICK_START],
+        ["pulumi config set mke:user root", QUICK_START],
+        ["pulumi config set --secret mke:privateKey < ~/.ssh/id_ed25519", QUICK_START],
+        ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
+        ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.js"))],
     ],
     "examples/ec2/README.md": [
         [

@@ -82,7 +82,7 @@ describe("what README and the guides print, previewed by the engine", function (
         const folder = (await started.shell("pwd")).stdout.trim();
         mkdirSync(join(folder, "home", ".ssh"), { recursive: true });
         writeFileSync(join(folder, "home", ".ssh", "id_ed25519"), newSshKey());
-        const commands = (blocksOf("README.md", /^console$/)[1] ?? "").replace(/^\$ /gm, "");
+        const commands = (blocksOf("examples/README.md", /^console$/)[1] ?? "").replace(/^\$ /gm, "");
         const own = commands.replace(/^npm ci$/m, "").replace(/^pulumi up$/m, "");
         assert.equal(commands.split("\n").length, own.split("\n").length);
         assert.doesNotMatch(own, /npm|pulumi up/);

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { readFileSync, realpathSync } from "node:fs";
-import { cp } from "node:fs/promises";
+import { cp, mkdtemp, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "mocha";
+import { commandsOf } from "../../docs/blocks";
 import { findPulumi } from "../../world/support/find-pulumi";
+import { publishWorkingTree } from "../../world/support/git-repository";
 import { root } from "../../world/support/root";
 import { type Dimension, DIMENSIONS, type Form, FORMS, titleOf } from "./forms";
-import { makeProject, sdkVersion } from "./project";
+import { makeProject, sdkVersion, writePrograms } from "./project";
 import { type FormRun, runForm } from "./run";
 import { command, Toolbox } from "./toolbox";
 
@@ -100,6 +102,25 @@ describe("the package, as it is installed, loaded and run", function () {
         const flags = ["--strict", "--noEmit", "--skipLibCheck", "--target", "es2020", "--module", "commonjs"];
         await command(process.execPath, [tsc, ...flags, "index.ts"], project, process.env);
     });
+
+    for (const [source, pattern] of [
+        ["a git URL", /^npm install "git/],
+        ["a tarball", /^npm pack |\.tgz/],
+    ] as const) {
+        it(`is installed from ${source} with the README's commands, and runs an up`, async () => {
+            const folder = await mkdtemp(join(toolboxOf().folder, "readme-"));
+            const project = join(folder, "project");
+            await writePrograms(project);
+            await writeFile(join(project, "package.json"), "{}");
+            const commands = commandsOf("README.md").filter((line) => pattern.test(line));
+            const env = { ...process.env, REPO: await publishWorkingTree(folder) };
+            await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
+            const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };
+            const run = await runForm(pulumi ?? "", toolboxOf(), project, form);
+            assert.deepEqual([run.up, run.joined], [{ create: 3 }, ["c1", "c2"]]);
+            assert.ok(run.providers[0]?.provider.startsWith(realpathSync(project)));
+        });
+    }
 
     for (const form of FORMS) {
         it(`joins, refreshes and removes nodes: ${titleOf(form)}`, async () => {

@@ -58,7 +58,7 @@ function npmInstall(toolbox: Toolbox, folder: string): Promise<string> {
     return toolbox.npm(folder, "install", "--ignore-scripts", "--prefer-offline");
 }
 
-async function writePrograms(folder: string): Promise<void> {
+export async function writePrograms(folder: string): Promise<void> {
     for (const [name, type, javascript] of [
         ["commonjs", "commonjs", "program.cjs"],
         ["modules", "module", "program.mjs"],

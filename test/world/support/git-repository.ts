@@ -1,0 +1,20 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { root } from "./root";
+
+/** Commits the working tree to a new repository in `folder` and returns its URL, so that tests install the code under test. */
+export async function publishWorkingTree(folder: string): Promise<string> {
+    const repository = join(folder, "pulumi-mke.git");
+    const git = (...args: string[]): Promise<unknown> => promisify(execFile)("git", args, { cwd: root });
+    const place = [`--git-dir=${repository}`, `--work-tree=${root}`];
+    const settings = ["user.name=test", "user.email=test@example.com", "commit.gpgSign=false"].flatMap((one) => [
+        "-c",
+        one,
+    ]);
+    await git("init", "--quiet", "--bare", repository);
+    await git(...place, "add", "--all");
+    await git(...place, ...settings, "commit", "--quiet", "--message=test");
+    return pathToFileURL(repository).href;
+}
