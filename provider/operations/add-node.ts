@@ -3,6 +3,7 @@ import { openHost } from "../adapters/ssh/pool";
 import type { AddPlan, RestOfJoin } from "../decide/plans/plan";
 import type { Refusal } from "../decide/plans/refusal";
 import { resourceId } from "../decide/host/names";
+import { unknownTokenWarning } from "../decide/state/unknown-token";
 import { defined } from "../basics/defined";
 import { RefusedError } from "../basics/errors";
 import type { EtcdMemberObject } from "../model/cluster";
@@ -81,6 +82,8 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
     node.progress.hostChanged = plan.resumes !== undefined;
     try {
         plan.notes.forEach((note) => operation.log.line(note));
+        const warning = unknownTokenWarning(plan, plan.host, node.run.tokens.all());
+        if (warning !== undefined) operation.log.line(warning, "quiet");
         node.progress.origin = mark.origin ?? originOf(plan);
         if (plan.undo === undefined) await carryOut(operation, node.run, plan, adding.given);
         else {

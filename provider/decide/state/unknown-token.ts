@@ -1,0 +1,24 @@
+import type { HostFacts } from "../../model/host";
+import type { AddPlan } from "../plans/plan";
+import { markerOf } from "./identity";
+
+/**
+ * The owner mark does not identify the backend. A finished node with this resource's owner but a token that the stack has never
+ * seen belongs to a stack of the same name, or to a create that was killed before Pulumi saved it. The two cannot be told apart,
+ * and the second must succeed, so this is a warning rather than a refusal (safety.md 6).
+ */
+export function unknownTokenWarning(
+    { ownership, steps, resumes }: AddPlan,
+    host: HostFacts,
+    knownTokens: readonly string[],
+): string | undefined {
+    if (ownership.whose !== "mine" || ownership.token !== "other") return undefined;
+    if (steps.kind === "join" || resumes !== undefined) return undefined;
+    const marker = markerOf(host);
+    if (marker !== undefined && knownTokens.includes(marker.token)) return undefined;
+    return (
+        "warning: taking over a node that is marked with this resource's name, but with an ownership token that is not in this stack's state. " +
+        "This is expected after an interrupted `pulumi up` or lost state. Otherwise a stack of the same name on another backend " +
+        "manages this node too: run `pulumi state delete` for it in one stack and remove it from that program, then `pulumi up --refresh` in the other."
+    );
+}
