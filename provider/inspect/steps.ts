@@ -84,7 +84,9 @@ export function stepsToRebuild(removal: RemovePlan, on: StepsOn): string[] {
 export function stepsToRemove(plan: RemovePlan, { inputs, mke }: StepsOn): string[] {
     const { steps, member, object, node, controlNode, touchesHost } = plan;
     const isController = kindOf(inputs.role) === "controller";
-    const drains = node !== undefined && steps.drain && inputs.drain.enabled && ["cordoning", "draining"];
+    const drains = node !== undefined &&
+        steps.drain &&
+        inputs.drain.enabled && ["cordoning", "draining", "waiting for volumes to detach"];
     const resets = touchesHost && steps.machine !== "none";
     const hasBackup = member !== undefined && !inputs.backup.skip;
     const deletesObject = object !== undefined && steps.deleteObject && "deleting the EtcdMember";
