@@ -18,7 +18,7 @@ export interface K0sArgs {
     localPath?: Input<string>;
     /** OCI artifact that holds the program, `registry/path:tag` or `registry/path@sha256:…`; read with `registry`. Error: together with `downloadUrl` or `localPath`. */
     ociArtifact?: Input<string>;
-    /** Path of the program on the host. Default `/usr/local/bin/k0s`. Error: not absolute, or inside `dataDir`. */
+    /** Path of the program on the host. Default `/usr/local/bin/k0s`, which becomes `/opt/bin/k0s` on Flatcar. Error: not absolute, or inside `dataDir`. */
     installPath?: Input<string>;
 }
 
@@ -147,7 +147,7 @@ export interface PreflightArgs {
     minMemoryMiB?: Input<number | false>;
     /** MiB free where `dataDir` is or will be. Default 1700. */
     minDiskMiB?: Input<number | false>;
-    /** cgroup version 2, without which kubelet does not start (k0s 1.36.3, observed). Default true. Error: false without `--ignore-pre-flight-checks` among `installFlags`. */
+    /** Require cgroup v2 when installing k0s 1.35 or later. Default true. Error: false without `--ignore-pre-flight-checks` among `installFlags`. */
     cgroupV2?: Input<boolean>;
     /** Seconds that its clock and the API server's may differ by, as k0sctl has it. Default 30. */
     maxClockSkew?: Input<number | false>;
@@ -176,7 +176,7 @@ export interface NodeArgs {
     registry?: Input<RegistryArgs>;
     /** k0s's data directory. Default `/var/lib/k0s`. Another directory is another node. Error: not absolute, or a directory of the system: a reset empties it. */
     dataDir?: Input<string>;
-    /** kubelet's root directory. Default: `kubelet` in `dataDir`. Another directory is another node. */
+    /** kubelet's root directory. Default: an existing node's own, else MKE's, else `kubelet` in `dataDir`. Changing it replaces the node. */
     kubeletRootDir?: Input<string>;
     /** Further flags of `k0s install`, one `--name` or `--name=value` each. A change restarts k0s on the running node, controllers one at a time. Error: flags that have an input of their own. Default: none. */
     installFlags?: Input<readonly Input<string>[]>;
