@@ -56,6 +56,7 @@ function addingAgain({ node, failed }: Addition, olds: NodeOutputs, host: HostFa
     return {
         node,
         failed,
+        isRepair: true,
         mark: { token, origin: "rebuilt", ...(!isNew && { installedBinary }) },
         knowledge: { state: { token } },
         remembered: isNew ? {} : olds,

@@ -1,5 +1,4 @@
 import type { HostView } from "../adapters/host";
-import { IGNORE_WORKERS } from "../decide/state/cluster-health";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
@@ -22,12 +21,7 @@ export async function checkBeforeJoin(operation: HostOperation, controllers: rea
     await checkFiles(operation);
     await verifySource(operation);
     await foreseeRegistration(operation);
-    const isRepair = operation.progress.origin === "rebuilt";
-    await requireStableCluster(operation, {
-        nodeNames: [operation.nodeName],
-        memberIds: [],
-        ...(isRepair && IGNORE_WORKERS),
-    });
+    await requireStableCluster(operation, { nodeNames: [operation.nodeName], memberIds: [] });
     await checkReachability(operation, controllers);
     await checkKonnectivity(operation);
 }

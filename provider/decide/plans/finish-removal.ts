@@ -1,7 +1,7 @@
 import { shareAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdFromHex } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import { type Exempt, IGNORE_WORKERS } from "../state/cluster-health";
+import type { Exempt } from "../state/cluster-health";
 import type { RemovePlan } from "./plan-types";
 
 /**
@@ -35,6 +35,6 @@ export function exemptFromHealth(
     return {
         nodeNames: [nodeName, ...theirs.map(({ name }) => name)],
         memberIds: [...(member === undefined ? [] : [member.id]), ...broken.map(({ id }) => id)],
-        ...(isBroken && IGNORE_WORKERS),
+        ...(isBroken && { notReadyWorkers: "100%" }),
     };
 }

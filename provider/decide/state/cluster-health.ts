@@ -1,6 +1,7 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { normalAddress, shareAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
+import { removeUnreachableCommand } from "../../model/intent";
 import { lifeOf } from "./alive";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../model/topics";
@@ -23,9 +24,6 @@ export interface Exempt {
     /** Nodes that have no pod network yet do not count. */
     readonly awaitingNetwork?: boolean;
 }
-
-/** For repairs. NotReady workers must not block one, because they may depend on the node that is being repaired. */
-export const IGNORE_WORKERS: Pick<Exempt, "notReadyWorkers"> = { notReadyWorkers: "100%" };
 
 /** Applies `waitFor` and `preflight.maxNotReadyWorkers`, unless the operation sets its own limit. */
 export function withNodeTolerance(
@@ -59,8 +57,8 @@ export function adviceAmong(problems: readonly Problem[]): string[] {
 }
 
 const DELETES_RUN_LAST =
-    "If the program already deletes the broken node, Pulumi stopped before that step: run `pulumi up --continue-on-error`, " +
-    "which performs all planned deletes, then `pulumi up` again.";
+    "If the program deletes the broken node, add `--continue-on-error` to one `pulumi up`, then run it again: Pulumi deletes last, " +
+    "and only that flag makes it perform the planned deletes after this error.";
 
 /** What keeps an operation from starting on a cluster. Empty: it is stable. */
 export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
@@ -90,7 +88,15 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
     if (member.learner) return [lasting(`${who} is a learner`, "unhealthy-bystander")];
     if (member.health === "healthy") return [];
     const why = member.health === "unhealthy" ? "is not healthy" : "was not proven healthy";
-    return [lasting(`${who} ${why}`, "unhealthy-bystander")];
+    return [{ ...lasting(`${who} ${why}`, "unhealthy-bystander"), advice: [deadControllerAdvice(cluster)] }];
+}
+
+function deadControllerAdvice({ members }: ClusterFacts): string {
+    const hosts = members.filter(({ health }) => health !== "healthy").flatMap(({ peerHosts }) => peerHosts);
+    return (
+        "If a controller's machine is gone for good, give its resource the address of a new machine, or delete it from the " +
+        `program; then run \`${removeUnreachableCommand(hosts)}\`.`
+    );
 }
 
 /** Why nobody runs that member; undefined: somebody does. */
@@ -148,7 +154,7 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
             advice: [
                 ...(awaitsNetwork(node) ? [CNI_ADVICE] : []),
                 ...(isWorker(node) ? [toleranceAdvice(workers.length)] : []),
-                ...(lifeOf({ node, member: undefined }, cluster).life === "dead" ? [leftBehind(node)] : []),
+                ...(isLeftBehind(node, cluster) ? [leftBehind(node)] : []),
             ],
         }));
 }
@@ -163,6 +169,12 @@ function toleranceAdvice(count: number): string {
         `To continue despite NotReady workers, set \`preflight: { maxNotReadyWorkers: ${count} }\` on this resource or its component ` +
         "(if you deleted a standalone resource, restore it for one `pulumi up` to store the setting)."
     );
+}
+
+/** Deleting a controller's Node would not help while etcd still lists its member. */
+function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
+    const isMember = cluster.members.some(({ peerHosts }) => shareAddress(peerHosts, node.addresses));
+    return !isMember && lifeOf({ node, member: undefined }, cluster).life === "dead";
 }
 
 /** A machine that was wiped or is gone leaves its Node behind, also where the matrix keeps it in a removal (0a, 1). */
