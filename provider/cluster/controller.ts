@@ -251,7 +251,7 @@ function controllerStatus({
 }: HostFacts): Extract<HostFacts["status"], { readonly state: "answers" }> {
     if (status.state === "answers") {
         if (status.role === "controller") return status;
-        throw new Unusable("it is a worker");
+        throw new (units.controller === undefined ? NotInstalled : Unusable)("it is a worker");
     }
     if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
     const reason = `its k0s does not answer (unit ${units.controller.active}): ${status.reason}`;

@@ -50,7 +50,10 @@ describe("a cluster that is to be changed", () => {
     it("is waited for while something passes by itself, and the end of the wait names it", async () => {
         await assert.rejects(require_(notReady(NOW)), (error: Error) => {
             assert.ok(error instanceof TimeoutError);
-            assert.match(error.message, /last seen: Node w1 is NotReady\nRunbook: .*#unhealthy-bystander$/);
+            assert.match(
+                error.message,
+                /last seen: Node w1 is NotReady\n.*`timeouts\.ready`\.\nRunbook: .*#unhealthy-bystander$/,
+            );
             return true;
         });
     });
