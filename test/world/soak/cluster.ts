@@ -42,6 +42,8 @@ interface Given {
     readonly controllers?: number;
     readonly workers?: number;
     readonly backups?: boolean;
+    /** Blank machines of each kind. */
+    readonly spare?: number;
 }
 
 /** `place`: which network it has; no two that live at a time have the same. */
@@ -53,8 +55,11 @@ export async function newCluster(random: Random, given: Given): Promise<Cluster>
         controllers: given.controllers ?? pick(FIRST_CONTROLLERS),
         workers: given.workers ?? (chance(0.01) ? MANY_WORKERS : pick(FIRST_WORKERS)),
     };
-    const controllers = named("c", Math.min(first.controllers + SPARE, MOST_CONTROLLERS));
-    const workers = named("w", first.workers + SPARE);
+    const controllers = named(
+        "c",
+        first.controllers + (given.spare ?? Math.min(SPARE, MOST_CONTROLLERS - first.controllers)),
+    );
+    const workers = named("w", first.workers + (given.spare ?? SPARE));
     const [isBalanced, isBound, hasOwnFolder] = [chance(0.6), chance(0.25), chance(0.2)];
     const [isV6, isOld] = [chance(0.15), chance(0.25)];
     const ofEras = [K0S_VERSION, ...OLDER].filter((one) => given.eras?.includes(eraOf(one)) === true);

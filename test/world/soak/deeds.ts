@@ -9,7 +9,7 @@ import { dataDirOf, joinByHand, removeMember } from "./people";
 const K0SCTL = 90;
 const AUTOPILOT = 200;
 
-const PLANS: Resource = {
+export const PLANS: Resource = {
     group: "autopilot.k0sproject.io",
     version: "v1beta2",
     plural: "plans",
@@ -112,7 +112,8 @@ export const DEEDS: readonly Fault[] = [
     },
 ];
 
-function startPlan({ cluster: { store }, world }: Simulation): void {
+/** Creates an unfinished autopilot plan. */
+export function createPlan({ cluster: { store } }: Simulation): KubeObject {
     const definition = `${PLANS.plural}.${PLANS.group}`;
     if (store.get(RESOURCES.crds, definition) === undefined) {
         const spec = { names: { kind: PLANS.kind }, scope: "Cluster" };
@@ -120,8 +121,14 @@ function startPlan({ cluster: { store }, world }: Simulation): void {
     }
     const name = "autopilot";
     store.delete(PLANS, name);
-    const plan = store.create(PLANS, { metadata: { name }, status: { state: "SchedulableWait" } });
-    world.clock.after(AUTOPILOT, () => {
+    return store.create(PLANS, { metadata: { name }, status: { state: "SchedulableWait" } });
+}
+
+function startPlan(sim: Simulation): void {
+    const { store } = sim.cluster;
+    const plan = createPlan(sim);
+    const { name } = plan.metadata;
+    sim.world.clock.after(AUTOPILOT, () => {
         if (store.get(PLANS, name)?.metadata.uid !== plan.metadata.uid) return;
         store.update(PLANS, name, (ended) => (ended.status = { state: "Completed" }));
     });

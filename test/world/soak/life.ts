@@ -8,7 +8,7 @@ import { Mishaps } from "./mishaps";
 import type { Focus, Planted } from "./planted-faults";
 import { CHANGES, Programs } from "./programs";
 import { Reader } from "./reader";
-import { type Outcome, type Program, Stack } from "./stack";
+import { type Outcome, type Program, Stack, type UpOptions } from "./stack";
 
 /** What one cluster went through. */
 export interface LifeReport {
@@ -145,7 +145,8 @@ export class Life {
             // Faults and people took the majority of its disks: only a backup helps.
             if (!this.sim.cluster.etcd.works) return;
             for (const stack of this.stacks) await this.refresh(stack);
-            last = await this.up(this.stacks);
+            // As the runbook advises after a refusal: a pending delete may be what unblocks the refused step.
+            last = await this.up(this.stacks, { continueOnError: refusals > 0 });
             if (last.length === 0 && !this.programs.takeAwayAgain()) return;
             if (last.every(({ error }) => error === undefined)) continue;
             const unknown = last.filter(({ what, error }) => what === "delete" && PUT_BACK.test(error?.message ?? ""));
@@ -164,14 +165,14 @@ export class Life {
         }
     }
 
-    private async up(stacks: readonly Stack[]): Promise<readonly Outcome[]> {
+    private async up(stacks: readonly Stack[], options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.command(
             stacks.map((stack) => {
                 const program = this.programs.of(stack);
                 this.forgetAdopted(stack, program);
                 return {
                     title: `up of ${stack.name}: ${[...program.keys()].sort().join(" ")}`,
-                    run: () => stack.up(program),
+                    run: () => stack.up(program, options),
                 };
             }),
         );

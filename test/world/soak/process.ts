@@ -11,8 +11,8 @@ import { root } from "../support/root";
 import type { Edit } from "./planted-faults";
 
 const PROVIDER = join(root, "dist", "provider") + sep;
-/** What a module is given: what Node gives it, and the timers of its process. */
-const GIVEN = "exports, require, module, __filename, __dirname, importOf, setTimeout, setInterval";
+/** What a module is given: what Node gives it, and the environment and timers of its process. */
+const GIVEN = "exports, require, module, __filename, __dirname, importOf, process, setTimeout, setInterval";
 
 /** Milliseconds between two looks at what is waited for: time costs nothing here, and each look does. */
 const SHORTEST = 2000;
@@ -30,10 +30,18 @@ export class ProviderProcess {
     private readonly modules = new Map<string, { exports: unknown }>();
     /** What waits for it to go on; undefined: it runs. */
     private held: (() => void)[] | undefined;
+    private readonly process: NodeJS.Process;
     private readonly ofKind: (kind: NodeKind) => NodeProvider;
 
-    /** `edits`: what is broken in it. */
-    constructor(private readonly edits: readonly Edit[]) {
+    /** `edits`: what is broken in it. `variables`: added to its environment. */
+    constructor(
+        private readonly edits: readonly Edit[],
+        variables: NodeJS.ProcessEnv = {},
+    ) {
+        const env = { ...process.env, ...variables };
+        this.process = new Proxy(process, {
+            get: (real, key): unknown => (key === "env" ? env : Reflect.get(real, key)),
+        });
         const { nodeProvider: make } = this.load("node-provider") as { nodeProvider: typeof nodeProvider };
         const { Run: OneRun } = this.load("run/run") as { Run: new () => Run };
         const run = new OneRun();
@@ -75,6 +83,7 @@ export class ProviderProcess {
             path,
             dirname(path),
             importOf,
+            this.process,
             ...timers,
         );
         return loading.exports;

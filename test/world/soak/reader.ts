@@ -1,9 +1,12 @@
+import { execFileSync } from "node:child_process";
+import { posix } from "node:path";
 import { examplesFor, inPlaceOfExamples, sectionOn } from "../../../cli/runbook";
 import { defined } from "../../../provider/basics/defined";
 import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import { resetHost } from "../sim/programs/k0s";
 import { newSshKey } from "../support/ssh-key";
+import { PLANS } from "./deeds";
 import type { Judge } from "./judge";
 import { dataDirOf, memberAt, removeMember, serverOf } from "./people";
 import type { Outcome } from "./stack";
@@ -15,6 +18,7 @@ const KINDS = {
     node: RESOURCES.nodes,
     etcdmember: RESOURCES.etcdMembers,
     controlnode: RESOURCES.controlNodes,
+    plan: PLANS,
 } as const;
 
 /** The machine that a section is about, as somebody sees it who has to choose among its commands. */
@@ -55,9 +59,9 @@ const CONDITIONS: readonly (readonly [RegExp, (seen: Seen) => boolean])[] = [
 type Does = (sim: Simulation, host: SimHost, argument: string) => void;
 
 const COMMANDS: readonly (readonly [RegExp, Does])[] = [
-    [/^systemctl (?:disable --now|stop) /, (_sim, host) => host.stopService()],
+    [/^(?:systemctl (?:disable --now|stop) |k0s stop$)/, (_sim, host) => host.stopService()],
     [
-        /^systemctl (?:re)?start /,
+        /^(?:systemctl (?:re)?start |k0s start$)/,
         (_sim, host) => {
             host.stopService();
             host.startService();
@@ -67,11 +71,11 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
     [/^rm (?:-rf )?(.+)$/, (_sim, { files }, paths) => paths.split(" ").forEach((path) => files.removeTree(path))],
     [/^k0s etcd leave --peer-address (\S+)$/, (sim, _host, address) => removeMember({ address }, sim)],
     [
-        /^k0s kubectl -n kube-system delete lease (\S+)$/,
+        /^(?:k0s )?kubectl -n kube-system delete lease (\S+)$/,
         ({ cluster: { store } }, _host, name) => store.delete(RESOURCES.leases, name, "kube-system"),
     ],
     [
-        /^k0s kubectl delete (\S+ \S+)/,
+        /^(?:k0s )?kubectl delete (\S+ \S+)/,
         ({ cluster: { store } }, _host, what) => {
             const [kind = "", name = ""] = what.split(" ");
             store.delete(KINDS[kind as keyof typeof KINDS], name);
@@ -83,11 +87,11 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
             store.update(RESOURCES.etcdMembers, name, (object) => (object.spec = { leave: false })),
     ],
     [
-        /^sed -i 's#(\S+#\S+)#' \S+kubelet\.conf$/,
-        (_sim, { files, ...host }, change) => {
-            const [from = "", to = ""] = change.split("#");
-            const path = `${dataDirOf(host)}/kubelet.conf`;
-            files.write(path, (files.text(path) ?? "").replaceAll(from, to), 0o600);
+        /^sed -i '(.+' \S+)$/,
+        (_sim, host, args) => {
+            const [script = "", example = ""] = args.split("' ");
+            const path = example.replace("/var/lib/k0s", dataDirOf(host));
+            host.files.write(path, execFileSync("sed", [script], { input: host.files.text(path) ?? "" }), 0o600);
         },
     ],
     [
@@ -98,6 +102,24 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
                 const [key = "", value = ""] = mark.split("=");
                 metadata.annotations = { ...metadata.annotations, [key]: value };
             });
+        },
+    ],
+    [
+        /^mv (\S+ \S+)\/$/,
+        (_sim, { files }, paths) => {
+            const [file = "", folder = ""] = paths.split(" ");
+            files.write(posix.join(folder, posix.basename(file)), files.text(file) ?? "");
+            files.remove(file);
+        },
+    ],
+    [
+        /^k0s install controller (.+)$/,
+        (_sim, { units }, flags) => {
+            // As k0s writes them into the unit.
+            const args = flags
+                .split(/ (?=--)/)
+                .map((flag) => (flag.includes(" ") ? flag.replace(" ", "=") : `${flag}=true`));
+            units.install("k0scontroller", ["/usr/local/bin/k0s", "controller", ...args]);
         },
     ],
     [/^hostnamectl set-hostname (\S+)$/, (_sim, host, name) => (host.hostName = name)],
@@ -149,7 +171,8 @@ export class Reader {
         return [...own, ...(other === undefined ? [] : [other])].map(({ topic }) => topic);
     }
 
-    private mend({ topic, host, goes, lease }: Refused): void {
+    /** Runs the section's repair commands. `choice` selects them by their comments; by default the machine's state does. */
+    mend({ topic, host, goes, lease }: Refused, choice?: RegExp): void {
         const member = memberAt(host, this.sim);
         const memberId = member?.id.toString(16);
         const objects = this.sim.cluster.store
@@ -158,12 +181,15 @@ export class Reader {
             .map(({ metadata }) => metadata.name);
         const stale = objects.length > 1 ? objects.find((name) => name !== host.hostName) : undefined;
         const names = examplesFor({ name: host.name, address: host.address, ...defined({ memberId }) });
-        const living = this.living();
+        const living = this.living(serverOf(host));
         const others = {
             ...defined({ LEASE: lease }),
             w1: host.name,
             "10.0.0.1": living,
-            ...(topic === "stranded-workers" && { "10.0.0.1": hostInUrl(living), "10.0.0.3": serverOf(host) }),
+            ...(topic === "stranded-workers" && {
+                "10.0.0.1": hostInUrl(living),
+                "10.0.0.3": serverOf(host).replace(/[[\]]/g, "\\$&"),
+            }),
         };
         const [, repair = ""] = inPlaceOfExamples(sectionOn(topic), { ...names, ...others }).split("**Repair.**");
         const seen = {
@@ -178,15 +204,20 @@ export class Reader {
         };
         // The error names its object, which may have another name than the node.
         const text = repair.replace(/(?<=delete etcdmember )\S+/, stale ?? objects[0] ?? host.name);
-        const commands = meant(text, seen);
+        const commands = meant(
+            text,
+            (comment) =>
+                choice?.test(comment) ?? CONDITIONS.some(([pattern, holds]) => pattern.test(comment) && holds(seen)),
+        );
         this.tell(`a person reads ${topic} for ${host.name}: ${commands.join("; ")}`);
-        this.judge.excuse(() => commands.forEach((command) => type(command, this.sim, host)));
+        this.judge.excuse(() => commands.forEach((command) => runCommand(command, this.sim, host)));
     }
 
-    /** A controller that somebody would take for the helper. */
-    private living(): string {
+    /** A controller that somebody would take for the helper: if possible not `current`, a worker's present server. */
+    private living(current: string): string {
         const { etcd } = this.sim.cluster;
-        return etcd.voters.find(({ id }) => etcd.isAlive(id))?.peerAddress ?? "";
+        const alive = etcd.voters.filter(({ id }) => etcd.isAlive(id)).map(({ peerAddress }) => peerAddress);
+        return alive.find((address) => hostInUrl(address) !== current) ?? alive[0] ?? "";
     }
 
     /** Machines whose Node or member does not answer. */
@@ -208,7 +239,7 @@ function isRenamed({ name, hostName, units }: SimHost): boolean {
     return units.installed !== undefined && hostName !== name;
 }
 
-function meant(repair: string, seen: Seen): string[] {
+function meant(repair: string, applies: (comment: string) => boolean): string[] {
     const blocks = [...repair.matchAll(/```sh\n([^]*?)```/g)].flatMap(([, block = ""]) =>
         block
             .trim()
@@ -219,12 +250,13 @@ function meant(repair: string, seen: Seen): string[] {
     return blocks.filter((line) => {
         const [, comment] = /^# (.+)/.exec(line) ?? [];
         if (comment === undefined) return isMeant;
-        isMeant = CONDITIONS.some(([pattern, holds]) => pattern.test(comment) && holds(seen));
+        isMeant = applies(comment);
         return false;
     });
 }
 
-function type(command: string, sim: Simulation, host: SimHost): void {
+/** Runs a shell command from the runbook or from an error in the simulation. Throws if the command is unknown. */
+export function runCommand(command: string, sim: Simulation, host: SimHost): void {
     const [found] = COMMANDS.flatMap(([pattern, does]) => {
         const match = pattern.exec(command);
         return match === null ? [] : [{ does, argument: match[1] ?? "" }];

@@ -1,12 +1,28 @@
-/** `npm run -s soak -- [--operations N] [--seed S] [--eras A,B,C] [--report]`: random clusters, faults and people against the provider. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { EditLife } from "./edits";
 import { runPlanted } from "./planted";
 import { hurryTime } from "./time";
-import { Life, type LifeReport, type Lot } from "./life";
+import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { shorten } from "./shorten";
 
 const SECRET = /PRIVATE KEY|client-key-data|H4sI[A-Za-z0-9+/]{40}/;
+
+type Live = (lot: Lot, lives: Lives) => Promise<LifeReport>;
+
+const MODES = new Map<string, Live>([
+    ["faults", (lot, lives) => Life.live(lot, lives)],
+    ["edits", (lot, lives) => EditLife.live(lot, lives)],
+    ["mixed", (lot, lives) => (lot.seed % 5 < 2 ? EditLife : Life).live(lot, lives)],
+]);
+
+/** A mistyped count would otherwise run nothing and pass. */
+function wholeNumber(option: string, text: string, least = 1): number {
+    if (!/^\d+$/.test(text) || Number(text) < least)
+        throw new Error(`--${option} must be a whole number from ${least}`);
+    return Number(text);
+}
 
 async function main(): Promise<void> {
     const { values } = parseArgs({
@@ -16,8 +32,9 @@ async function main(): Promise<void> {
             planted: { type: "boolean", default: false },
             only: { type: "string" },
             lanes: { type: "string", default: "8" },
-            // What a new seed finds may be as old as the code: it is told, and keeps no change back.
-            report: { type: "boolean", default: false },
+            // A fixed number of clusters instead of a number of operations, so that a seed always selects the same ones.
+            clusters: { type: "string" },
+            mode: { type: "string", default: "mixed" },
             // A file for what the provider tells.
             log: { type: "string" },
             // Acts to leave out, as a shortened trace names them.
@@ -25,8 +42,11 @@ async function main(): Promise<void> {
             eras: { type: "string", default: "" },
         },
     });
-    const wanted = Number(values.operations);
-    const first = Number(values.seed ?? Math.floor(Math.random() * 1e6));
+    const live = MODES.get(values.mode);
+    if (live === undefined) throw new Error(`--mode must be one of ${[...MODES.keys()].join(", ")}`);
+    const wanted = wholeNumber("operations", values.operations);
+    const clusters = values.clusters === undefined ? undefined : wholeNumber("clusters", values.clusters);
+    const first = values.seed === undefined ? Math.floor(Math.random() * 1e6) : wholeNumber("seed", values.seed, 0);
     console.log(`soak: seed ${first}`);
     // Each of many processes would listen to them, and stay in memory as long as they do.
     for (const stream of [process.stdout, process.stderr]) {
@@ -34,7 +54,7 @@ async function main(): Promise<void> {
         Object.defineProperty(stream, "on", { value: () => stream });
     }
     const log = new Captured(values.log);
-    const lanes = Number(values.lanes);
+    const lanes = wholeNumber("lanes", values.lanes);
     hurryTime();
     if (values.planted) {
         const missed = await runPlanted({ operations: wanted, seed: first, lanes, only: values.only }, (text) =>
@@ -53,10 +73,10 @@ async function main(): Promise<void> {
     const lives = { operations: 0 };
     let next = 0;
     const lane = async (): Promise<void> => {
-        while (lives.operations < wanted) {
+        while (clusters === undefined ? lives.operations < wanted : next < clusters) {
             const place = next++;
             const seed = first + place;
-            const report = await Life.live({ seed, place, without, eras }, lives);
+            const report = await live({ seed, place, without, eras }, lives);
             reports.push({ ...report, seed });
             for (const violation of report.violations) log.say(`seed ${seed}: ${violation}`);
             if (report.violations.length > 0) log.say(report.trace.map((line) => `    ${line}`).join("\n"));
@@ -66,7 +86,8 @@ async function main(): Promise<void> {
     await Promise.all(Array.from({ length: lanes }, lane));
     const wrong = reports.find((report) => report.violations.length > 0);
     const minutes = Number(process.hrtime.bigint() - began) / 60e9;
-    if (wrong !== undefined && without.size === 0) await sayShortened(wrong, { seed: wrong.seed, place: 0, eras }, log);
+    if (wrong !== undefined && without.size === 0)
+        await sayShortened(wrong, { seed: wrong.seed, place: 0, eras }, { mode: values.mode, live }, log);
     log.end();
     const violations = reports.flatMap((report) => report.violations).length + log.leaks;
     for (const about of ["struck", "held"] as const) console.log(countsOf(about, reports));
@@ -74,15 +95,22 @@ async function main(): Promise<void> {
     console.log(`${(operations / minutes).toFixed(0)} operations a minute`);
     console.log(`${operations} operations, ${violations} violations`);
     // Nothing that still waits is due in real time.
-    process.exit(violations === 0 || values.report ? 0 : 1);
+    process.exit(violations === 0 ? 0 : 1);
 }
 
-async function sayShortened(report: LifeReport, lot: Lot, log: Captured): Promise<void> {
+async function sayShortened(
+    report: LifeReport,
+    lot: Lot,
+    { mode, live }: { readonly mode: string; readonly live: Live },
+    log: Captured,
+): Promise<void> {
     const { report: shortest, without } = await shorten(report, (left) =>
-        Life.live({ ...lot, without: left }, { operations: 0 }),
+        live({ ...lot, without: left }, { operations: 0 }),
     );
     if (without.size === 0) return;
-    log.say(`shortened: npm run -s soak -- --operations 1 --seed ${lot.seed} --without ${[...without].join(",")}`);
+    log.say(
+        `shortened: npm run -s soak -- --mode ${mode} --clusters 1 --seed ${lot.seed} --without ${[...without].join(",")}`,
+    );
     for (const line of [...shortest.violations, ...shortest.trace]) log.say(`    ${line}`);
 }
 

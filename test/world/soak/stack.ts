@@ -9,7 +9,9 @@ import { ProviderProcess } from "./process";
 /** A node in the state of a stack. */
 interface Kept {
     readonly id: string;
+    readonly inputs: Bag;
     readonly outs: Bag;
+    readonly dependsOn: readonly string[];
     /** Its last create or update came to an end with an error: the next `up` updates it without any difference. */
     readonly isUnfinished: boolean;
 }
@@ -24,6 +26,14 @@ export interface Outcome {
 /** Of a program, by the names of the nodes. */
 export type Program = ReadonlyMap<string, Bag>;
 
+export interface UpOptions {
+    /** The resources that each one depends on, by name. They must precede it in the program. */
+    readonly dependencies?: ReadonlyMap<string, readonly string[]>;
+    /** As `--continue-on-error`: a failure skips only the steps that depend on it. */
+    readonly continueOnError?: boolean;
+    readonly env?: NodeJS.ProcessEnv;
+}
+
 /** `pulumi up` or `pulumi refresh`, in a process of its own, which remembers nothing. */
 class Command {
     readonly process: ProviderProcess;
@@ -32,15 +42,25 @@ class Command {
     stop: () => void = () => undefined;
     isKilled = false;
 
-    constructor(edits: readonly Edit[]) {
-        this.process = new ProviderProcess(edits);
+    constructor(
+        edits: readonly Edit[],
+        readonly options: UpOptions,
+    ) {
+        this.process = new ProviderProcess(edits, options.env);
         this.end = new Promise((resolve) => (this.stop = resolve));
+    }
+
+    /** After a failure the engine lets running steps finish and starts no new ones. */
+    get isAborted(): boolean {
+        return this.options.continueOnError !== true && this.outcomes.some(({ error }) => error !== undefined);
     }
 }
 
 /** What Pulumi's engine does around the provider: the same calls in the same order, and the state that it keeps. */
 export class Stack {
     readonly state = new Map<string, Kept>();
+    /** Replaced resources whose delete is pending, with their names. They stay in the state across runs. */
+    private readonly replaced = new Map<Kept, string>();
     private command: Command | undefined;
 
     constructor(
@@ -51,23 +71,31 @@ export class Stack {
         private readonly edits: readonly Edit[],
     ) {}
 
-    /** Creates and updates side by side, then deletes, side by side too. A node whose update fails does not keep others from theirs. */
-    up(program: Program): Promise<readonly Outcome[]> {
+    /** Creates and updates in dependency order, then deletes in reverse order. Independent steps run in parallel. */
+    up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            await Promise.all([...program].map(([name, args]) => this.apply(command, name, args)));
-            const gone = [...this.state].filter(([name]) => !program.has(name));
-            await Promise.all(gone.map(([name, kept]) => this.remove(command, name, kept)));
-        });
+            const steps = new Map<string, Promise<boolean>>();
+            for (const [name, args] of program) {
+                const dependsOn = options.dependencies?.get(name) ?? [];
+                const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(
+                    (results) =>
+                        results.every(Boolean) && !command.isAborted && this.apply(command, name, args, dependsOn),
+                );
+                steps.set(name, step);
+            }
+            await Promise.all(steps.values());
+            await this.removeAll(command, program);
+        }, options);
     }
 
     refresh(): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const readOne = ([name, kept]: [string, Kept]): Promise<boolean> =>
-                this.did(command, name, "read", async () => {
+            const readOne = ([node, kept]: [string, Kept]): Promise<boolean> =>
+                this.step(command, { node, what: "read", before: kept }, async () => {
                     const { id, props } = await providerOf(command, kept.outs).read(kept.id, kept.outs);
                     return id === undefined || props === undefined ? undefined : { ...kept, id, outs: props };
                 });
-            await Promise.all([...this.state].map(readOne));
+            await Promise.all(this.resources().map(readOne));
         });
     }
 
@@ -89,69 +117,105 @@ export class Stack {
         this.command.stop();
     }
 
-    private async run(action: (command: Command) => Promise<void>): Promise<readonly Outcome[]> {
-        const command = new Command(this.edits);
+    private async run(
+        action: (command: Command) => Promise<void>,
+        options: UpOptions = {},
+    ): Promise<readonly Outcome[]> {
+        const command = new Command(this.edits, options);
         this.command = command;
         await Promise.race([action(command), command.end]);
         return command.outcomes;
     }
 
-    private async apply(command: Command, name: string, args: Bag): Promise<void> {
+    private resources(): [string, Kept][] {
+        return [...this.state, ...[...this.replaced].map(([kept, name]): [string, Kept] => [name, kept])];
+    }
+
+    private async apply(command: Command, node: string, args: Bag, dependsOn: readonly string[]): Promise<boolean> {
         const provider = providerOf(command, args);
-        const { inputs, failures } = await provider.check({}, args);
+        const kept = this.state.get(node);
+        const { inputs, failures } = await provider.check(kept?.inputs ?? {}, args);
         assert.deepEqual(failures, [], "the program is one that the provider takes");
-        const kept = this.state.get(name);
+        const goal = { inputs, dependsOn, isUnfinished: false };
         const create = (): Promise<boolean> =>
-            this.did(command, name, "create", async () => ({
+            this.step(command, { node, what: "create", goal }, async () => ({
+                ...goal,
                 ...(await provider.create(inputs)),
-                isUnfinished: false,
             }));
-        if (kept === undefined) {
-            await create();
-            return;
-        }
+        if (kept === undefined) return create();
+
         const { changes, replaces, deleteBeforeReplace } = await provider.diff(kept.id, kept.outs, inputs);
         if (replaces.length > 0) {
-            assert.ok(deleteBeforeReplace, "this program never gives a node another machine under the same name");
-            if (await this.remove(command, name, kept)) await create();
-        } else if (changes || kept.isUnfinished) {
-            await this.did(command, name, "update", async () => {
-                const { outs } = await provider.update(kept.id, kept.outs, inputs);
-                return { id: kept.id, outs, isUnfinished: false };
-            });
+            // The engine checks a replacement again, without the old inputs.
+            await provider.check({}, args);
+            if (deleteBeforeReplace && (!(await this.remove(command, node, kept)) || command.isAborted)) return false;
+            return create();
+        }
+        if (!changes && !kept.isUnfinished) {
+            this.state.set(node, { ...kept, ...goal });
+            return true;
+        }
+        return this.step(command, { node, what: "update", before: kept, goal }, async () => {
+            const { outs } = await provider.update(kept.id, kept.outs, inputs);
+            return { ...goal, id: kept.id, outs };
+        });
+    }
+
+    /** In batches: a resource is deleted once no other deleted resource depends on it. */
+    private async removeAll(command: Command, program: Program): Promise<void> {
+        const attempted = new Set<Kept>();
+        while (!command.isAborted) {
+            const left = this.resources().filter(([name, kept]) => !program.has(name) || this.replaced.has(kept));
+            const needed = new Set(left.flatMap(([, { dependsOn }]) => dependsOn));
+            const batch = left.filter(([name, kept]) => !needed.has(name) && !attempted.has(kept));
+            if (batch.length === 0) return;
+            for (const [, kept] of batch) attempted.add(kept);
+            await Promise.all(batch.map(([name, kept]) => this.remove(command, name, kept)));
         }
     }
 
-    private remove(command: Command, name: string, { id, outs }: Kept): Promise<boolean> {
-        return this.did(command, name, "delete", async () => {
-            await providerOf(command, outs).delete(id, outs);
+    private remove(command: Command, node: string, before: Kept): Promise<boolean> {
+        return this.step(command, { node, what: "delete", before }, async () => {
+            await providerOf(command, before.outs).delete(before.id, before.outs);
             return undefined;
         });
     }
 
-    /** True where it succeeded. The state is what the action answers, or what its error carries. */
-    private async did(
-        command: Command,
-        node: string,
-        what: Outcome["what"],
-        action: () => Promise<Kept | undefined>,
-    ): Promise<boolean> {
+    /** Returns whether the action succeeded. Stores its result, or the partial state that its error carries. */
+    private async step(command: Command, step: Step, action: () => Promise<Kept | undefined>): Promise<boolean> {
+        const { node, what, before, goal } = step;
         let error: Error | undefined;
-        let kept = this.state.get(node);
+        let after = before;
         try {
-            kept = await action();
+            after = await action();
         } catch (thrown) {
             error = thrown as Error;
             const { id, properties } = thrown as { readonly id?: string; readonly properties?: Bag };
-            if (id !== undefined && properties !== undefined) kept = { id, outs: properties, isUnfinished: true };
+            if (goal !== undefined && id !== undefined && properties !== undefined)
+                after = { ...goal, id, outs: properties, isUnfinished: true };
         }
         // Whoever wakes up after its engine was killed tells nobody, and begins nothing new.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
-        if (kept === undefined) this.state.delete(node);
-        else this.state.set(node, kept);
+        if (after !== before) this.store(step, after);
         command.outcomes.push({ node, what, error });
         return error === undefined;
     }
+
+    private store({ node, what, before }: Step, after: Kept | undefined): void {
+        if (before !== undefined && this.replaced.delete(before)) {
+            if (after !== undefined) this.replaced.set(after, node);
+            return;
+        }
+        const current = this.state.get(node);
+        if (what === "create" && current !== undefined) this.replaced.set(current, node);
+        if (after === undefined) this.state.delete(node);
+        else this.state.set(node, after);
+    }
+}
+
+interface Step extends Omit<Outcome, "error"> {
+    readonly before?: Kept;
+    readonly goal?: Pick<Kept, "inputs" | "dependsOn">;
 }
 
 function providerOf({ process }: Command, { role }: Bag): NodeProvider {

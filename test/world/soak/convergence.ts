@@ -1,0 +1,45 @@
+import { RESOURCES, type Simulation } from "../sim";
+import { isReady } from "../sim/k0s/kubelet";
+import type { KubeObject } from "../sim/model/store";
+
+/** How the simulated cluster differs from one that consists of exactly these machines, all healthy. Controllers are named `c…`. */
+export function differences(sim: Simulation, machines: readonly string[]): string[] {
+    const { etcd, store } = sim.cluster;
+    const hosts = machines.map((name) => sim.find(name));
+    const controllers = hosts.filter(({ name }) => name.startsWith("c"));
+    const kubelets = hosts.filter(
+        (host) => !controllers.includes(host) || host.units.installed?.args.includes("--enable-worker=true") === true,
+    );
+    const nodes = store.list(RESOURCES.nodes);
+    const unusable = nodes.filter(({ spec, status }) => !isReady(status) || spec?.["unschedulable"] === true);
+    return [
+        ...compare(
+            "etcd members",
+            etcd.members.map(({ peerAddress }) => peerAddress),
+            controllers.map(({ address }) => address),
+        ),
+        ...compare(
+            "EtcdMembers",
+            store.list(RESOURCES.etcdMembers).map(nameOf),
+            controllers.map(({ hostName }) => hostName),
+        ),
+        ...compare(
+            "Nodes",
+            nodes.map(nameOf),
+            kubelets.map(({ hostName }) => hostName),
+        ),
+        ...etcd.members
+            .filter(({ id, learner }) => learner || !etcd.isAlive(id))
+            .map(({ name }) => `member ${name} is not a healthy voter`),
+        ...unusable.map((node) => `Node ${nameOf(node)} is NotReady or cordoned`),
+    ];
+}
+
+function nameOf({ metadata }: KubeObject): string {
+    return metadata.name;
+}
+
+function compare(what: string, found: readonly string[], expected: readonly string[]): string[] {
+    const [is, should] = [[...found].sort().join(" "), [...expected].sort().join(" ")];
+    return is === should ? [] : [`${what} are [${is}], expected [${should}]`];
+}

@@ -1,0 +1,37 @@
+import * as pulumi from "@pulumi/pulumi";
+import { type Bag, bagOf, isBag } from "../../../provider/model/bag";
+import { isMarkedSecret, known, listen } from "../support/mocks";
+import type { Program, UpOptions } from "./stack";
+
+export interface Registrations extends Required<Pick<UpOptions, "dependencies">> {
+    readonly program: Program;
+}
+
+/** The SDK's mocks are global, so programs run one at a time. */
+let queue: Promise<unknown> = Promise.resolve();
+
+/** Runs a program against the real SDK classes and returns what they tell the engine. `declare` returns the nodes. */
+export function register(stack: string, declare: () => readonly pulumi.Resource[]): Promise<Registrations> {
+    const result = queue.then(async () => {
+        const program = new Map<string, Bag>();
+        const newResource: pulumi.runtime.Mocks["newResource"] = ({ name, type, custom, inputs }) => {
+            const plain = bagOf(withoutSecrets(inputs));
+            if (custom === true)
+                program.set(name, { ...plain, ...(type.endsWith("WorkerNode") && { role: "worker" }) });
+            return { id: name, state: plain };
+        };
+        await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, "project", stack, false, "organization");
+        const told = listen();
+        await Promise.all(declare().map(({ urn }) => known(urn)));
+        return { program, dependencies: new Map([...told].map(([name, { waitsFor }]) => [name, waitsFor])) };
+    });
+    queue = result;
+    return result;
+}
+
+function withoutSecrets(value: unknown): unknown {
+    if (Array.isArray(value)) return value.map(withoutSecrets);
+    if (!isBag(value)) return value;
+    if (isMarkedSecret(value)) return withoutSecrets(value["value"]);
+    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withoutSecrets(inner)]));
+}
