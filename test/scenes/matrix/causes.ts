@@ -21,11 +21,19 @@ export function bringAbout(world: World, scenario: Scenario, verdict: Verdict | 
     world.sim.advance(15);
 }
 
+type Subject = Pick<World, "sim" | "target" | "name">;
+
+/** Gives a running controller this etcd verdict. */
+export function causeVerdict(subject: Subject, verdict: Verdict): void {
+    CAUSES[verdict].before?.(subject);
+    CAUSES[verdict].after?.(subject);
+}
+
 const SETTLED = 90;
 const K0S = "/usr/local/bin/k0s";
 const DATA_DIR = "/var/lib/k0s";
 
-const HOST_CAUSES: Readonly<Record<Scenario, (world: World) => void>> = {
+const HOST_CAUSES: Readonly<Record<Scenario, (world: Subject) => void>> = {
     0: resetByHand,
     1: (world) => {
         resetByHand(world);
@@ -55,8 +63,8 @@ const HOST_CAUSES: Readonly<Record<Scenario, (world: World) => void>> = {
 
 /** `before`: while the host lives. `after`: when it is in the state of its scenario. */
 interface Cause {
-    readonly before?: (world: World) => void;
-    readonly after?: (world: World) => void;
+    readonly before?: (world: Subject) => void;
+    readonly after?: (world: Subject) => void;
 }
 
 const CAUSES: Readonly<Record<Verdict, Cause>> = {
@@ -132,7 +140,7 @@ const CAUSES: Readonly<Record<Verdict, Cause>> = {
 };
 
 /** What was held up goes on: the k0s leader, the controller's lease, the kubelet; or five minutes pass for a dead member. */
-export function letItGoOn(world: World): void {
+export function letItGoOn(world: Subject): void {
     const cluster = clusterOf(world);
     world.sim.world.act(() => {
         cluster.leader.hangs = false;
@@ -144,29 +152,29 @@ export function letItGoOn(world: World): void {
     world.sim.advance(340);
 }
 
-function clusterOf({ sim }: World): SimCluster {
+function clusterOf({ sim }: Subject): SimCluster {
     return sim.cluster;
 }
 
-function memberOf(world: World): EtcdMember {
+function memberOf(world: Subject): EtcdMember {
     const member = world.sim.members().find(({ peerAddress }) => peerAddress === world.target.address);
     if (member === undefined) throw new Error(`${world.name} is no member`);
     return member;
 }
 
-function removeFromOutside(world: World): void {
+function removeFromOutside(world: Subject): void {
     world.sim.removeMemberFromOutside(memberOf(world).id);
 }
 
-function deleteObject(world: World): void {
+function deleteObject(world: Subject): void {
     world.sim.world.act(() => clusterOf(world).store.delete(RESOURCES.etcdMembers, world.name));
 }
 
-function deleteNode(world: World): void {
+function deleteNode(world: Subject): void {
     world.sim.world.act(() => clusterOf(world).store.delete(RESOURCES.nodes, world.name));
 }
 
-function askToLeave(world: World, asThisPackage: boolean): void {
+function askToLeave(world: Subject, asThisPackage: boolean): void {
     world.sim.world.act(() =>
         clusterOf(world).store.update(RESOURCES.etcdMembers, world.name, (object) => {
             object.spec = { ...object.spec, leave: true };
@@ -182,7 +190,7 @@ function idOf(status: Record<string, unknown> | undefined): string {
 }
 
 /** kubectl patch; a live controller whose lease is missing is waited for without end, a dead one for five minutes. */
-function requestLeaveThatHangs(world: World): void {
+function requestLeaveThatHangs(world: Subject): void {
     const isAlive = clusterOf(world).daemonAt(world.target) !== undefined;
     if (isAlive) {
         const { store } = clusterOf(world);
@@ -191,24 +199,24 @@ function requestLeaveThatHangs(world: World): void {
     askToLeave(world, false);
 }
 
-function kubeletDies(world: World): void {
+function kubeletDies(world: Subject): void {
     world.sim.world.act(() => clusterOf(world).kubelets.get(world.name)?.stop());
     world.sim.advance(SETTLED);
 }
 
-function stopK0s(world: World): void {
+function stopK0s(world: Subject): void {
     world.target.stopService();
     world.sim.advance(SETTLED);
 }
 
-function restart(world: World): void {
+function restart(world: Subject): void {
     world.target.stopService();
     world.target.startService();
     world.sim.advance(SETTLED);
 }
 
 /** `systemctl stop`, `k0s reset`. */
-function resetByHand(world: World): void {
+function resetByHand(world: Subject): void {
     stopK0s(world);
     world.sim.world.act(() => resetHost(world.target, DATA_DIR, `${DATA_DIR}/kubelet`));
 }

@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import type { Bag } from "../../provider/model/bag";
+import { differences } from "../world/soak/convergence";
+import { loseData, serverOf } from "../world/soak/people";
+import { impatientLocks, killed, Watch, World } from "../world/support/interruption";
+import { controller } from "../world/support/provider";
+
+const KUBELET_CONF = "/var/lib/k0s/kubelet.conf";
+
+describe("a worker whose only controller is down", () => {
+    impatientLocks();
+    let world: World;
+    let worker: { id: string; outs: Bag };
+
+    beforeEach(async () => {
+        world = await World.start(["c2", "c3", "w1"]);
+        worker = await world.create("w1", { timeouts: { connect: 5 } });
+    });
+    afterEach(() => world.close());
+
+    const repairWorker = (): Promise<Bag> => world.update("w1", worker.id, worker.outs, { timeouts: { connect: 5 } });
+
+    async function breakController(): Promise<void> {
+        loseData(world.sim.find("c1"));
+        world.sim.find("w1").killK0s();
+        await world.sim.pass(180);
+    }
+
+    function assertRedirected(outs: Bag): void {
+        const { sim } = world;
+        const server = serverOf(sim.find("w1"));
+        assert.ok([sim.find("c2").address, sim.find("c3").address].includes(server), server);
+        assert.deepEqual([outs["status"], outs["apiServer"]], ["ready", `https://${server}:6443`]);
+    }
+
+    it("does not block that controller's removal, and is redirected afterwards", async () => {
+        const { id, outs } = await world.create("c1");
+        await breakController();
+        await controller.delete(id, outs);
+        assertRedirected(await repairWorker());
+        assert.deepEqual(differences(world.sim, ["c2", "c3", "w1"]), []);
+    });
+
+    it("does not block that controller's rebuild @long", async () => {
+        const { id, outs } = await world.create("c1");
+        await breakController();
+        const rebuilt = await world.update("c1", id, outs);
+        assert.deepEqual([rebuilt["origin"], rebuilt["status"]], ["rebuilt", "ready"]);
+    });
+
+    for (const program of ["service stop", `write-file ${KUBELET_CONF}`]) {
+        it(`is redirected by the next run after a kill at ${program} @long`, async () => {
+            await breakController();
+            new Watch(world.sim, { what: `program w1 ${program}`, nth: 1 });
+            await killed(world, repairWorker);
+            assertRedirected(await repairWorker());
+        });
+    }
+
+    it("keeps the address of a load balancer that k0s does not know", async () => {
+        const { sim } = world;
+        const host = sim.find("w1");
+        const balancer = host.address.replace(/\d+$/, "9");
+        sim.balancer(balancer, ["c2", "c3"]);
+        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), balancer));
+        host.stopService();
+        assert.equal((await repairWorker())["status"], "ready");
+        assert.equal(serverOf(host), balancer);
+    });
+});

@@ -1,0 +1,37 @@
+/** Child process of `advice.test.ts`: fake timers need a process of their own. Receives a case's index, sends back its failure or "". */
+import assert from "node:assert/strict";
+import { inspect } from "node:util";
+import { startSimulation } from "../../world/sim";
+import { Stack } from "../../world/soak/stack";
+import { hurryTime } from "../../world/soak/time";
+import { CASES } from "./cases";
+import { Operator } from "./operator";
+
+const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2"];
+
+async function run(index: number): Promise<void> {
+    const { topic, running = [], config, play } = CASES[index] ?? assert.fail(`there is no case ${index}`);
+    const sim = await startSimulation({ speed: 1, wobble: false, seed: index + 1 });
+    try {
+        MACHINES.forEach((name, at) => sim.host(name, { address: `10.90.${index}.${11 + at}` }));
+        sim.bootstrapController("c1", config);
+        for (const name of running) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");
+        const stack = new Stack("stack", await sim.anotherBastion(), []);
+        const operator = new Operator(sim, stack, topic, new Set(["c1", ...running]));
+        await play(operator, sim);
+        await operator.expectConvergence();
+    } finally {
+        await sim.close();
+    }
+}
+
+hurryTime();
+// Each simulated provider process adds a listener.
+for (const stream of [process.stdout, process.stderr]) stream.setMaxListeners(0);
+process.on("disconnect", () => process.exit());
+process.on("message", (index: number) => {
+    run(index).then(
+        () => process.send?.(""),
+        (error: unknown) => process.send?.(error instanceof Error ? error.stack : inspect(error)),
+    );
+});
