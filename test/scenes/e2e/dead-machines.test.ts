@@ -6,8 +6,9 @@ import { describeEngine, watchVoters } from "./scene";
 const FIVE = { ...ABC, d: "c4", e: "c5" };
 
 describeEngine("dead machines and one pulumi up", (start) => {
-    it("replaces the first controller of a list and a worker, after a refresh and beside another dead worker", async () => {
+    it("replaces the first controller of a list and a worker, in 0.2.0 state, after a refresh and beside another dead worker", async () => {
         const outage = await Outage.start(start, { controllers: ["c2", "c1", "c3"], workers: ["w1", "w2"] });
+        await outage.forgetLifecycles();
         await outage.powerOff("c2", "w1", "w2");
         const voters = watchVoters(outage.scene);
         await outage.reaches(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
-import type { PulumiFn } from "@pulumi/pulumi/automation";
+import type { Deployment, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import { REMOVE_UNREACHABLE } from "../../../provider/model/intent";
 import { RESOURCES } from "../../world/sim";
@@ -46,6 +46,18 @@ export class Outage {
         const outage = new Outage(scene, layout);
         await outage.up({});
         return outage;
+    }
+
+    /** Leaves state and cluster as 0.2.0 did, which recorded neither components nor resource options. */
+    async forgetLifecycles(): Promise<void> {
+        const { sim, engine } = this.scene;
+        const state = JSON.stringify(await engine.state(), (key, value: unknown) =>
+            key === "lifecycle" ? undefined : value,
+        );
+        await engine.takeOver(JSON.parse(state) as Deployment);
+        for (const name of this.members()) {
+            sim.cluster.store.update(RESOURCES.etcdMembers, name, ({ metadata }) => void (metadata.annotations = {}));
+        }
     }
 
     async powerOff(...names: readonly string[]): Promise<void> {
