@@ -97,7 +97,7 @@ function decide(adding: Addition, session: Session, seen: Seen, tried: readonly 
     return more === undefined ? plan : { ...plan, advice: `${plan.advice ?? ""} ${more}`.trim() };
 }
 
-function successionOf({ run, inputs, cluster }: Session, { situation: { host }, held }: Seen): Succession {
+function successionOf({ run, inputs, cluster }: Session, { situation: { host }, held, record }: Seen): Succession {
     const { program } = run;
     const { owner } = inputs;
     const component = program.componentOf(owner);
@@ -114,7 +114,7 @@ function successionOf({ run, inputs, cluster }: Session, { situation: { host }, 
         })),
         kept: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
         named: namedUnreachable(),
-        records: held === undefined ? [] : recordsIn(held.lease),
+        records: held === undefined ? [record ?? []].flat() : recordsIn(held.lease),
     };
 }
 

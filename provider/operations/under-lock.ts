@@ -69,14 +69,14 @@ export function nodeAndMachine(
     return { nodeName, machineId: isOther ? undefined : host?.machineId };
 }
 
-/** What an interrupted operation left in the lock, for the first look; nothing for a node whose name is not known yet. */
+/** What an interrupted operation left in the lock, for the first look; nothing for a worker whose name is not known yet. */
 export async function interruptedBefore(
     { cluster, inputs }: Session,
     nodeName: string | undefined,
 ): Promise<OperationRecord | undefined> {
-    if (nodeName === undefined) return undefined;
+    if (nodeName === undefined && inputs.role === "worker") return undefined;
     const { owner, host } = inputs;
-    return recordLeft(cluster.kube, lockKindOf(inputs, nodeName), { owner, target: host });
+    return recordLeft(cluster.kube, lockKindOf(inputs, nodeName ?? ""), { owner, target: host });
 }
 
 /** Refusals that speak of etcd's members, which another operation may be changing. */

@@ -13,6 +13,7 @@ import { partsOf } from "../../model/owner";
 import { hasHeartbeat } from "../state/alive";
 import { tracesOf } from "../state/dead";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
+import { leaveWasOurs } from "../state/etcd-verdict";
 
 /** A node that is about to join, and what the current program asks for. */
 export interface Succession {
@@ -104,7 +105,9 @@ export function blocksJoin(
     const { node, member } = tracesOf(identity, cluster);
     const id = memberIdIn(identity.memberId);
     if (id === undefined) return node?.name === nodeName;
-    const isHalfRemoved = records.some(({ removing }) => removing === identity.memberId);
+    const isHalfRemoved =
+        records.some(({ removing }) => removing === identity.memberId) ||
+        cluster.etcdMembers.some((object) => object.memberId === id && leaveWasOurs(object));
     return member !== undefined || isHalfRemoved;
 }
 

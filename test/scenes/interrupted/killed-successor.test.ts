@@ -69,15 +69,14 @@ const OPERATIONS: readonly Operation[] = [
     },
 ];
 
-/** The predecessor's removal, the start of the join, and the final delete. The join itself is killed in killed.test.ts. */
-function outsideJoin(moments: readonly Moment[]): Moment[] {
-    const onSuccessor = ({ what }: Moment): boolean => what.startsWith("program c4 ");
-    const [first, last] = [moments.findIndex(onSuccessor), moments.findLastIndex(onSuccessor)];
-    return moments.filter((_, index) => index <= first || index >= last);
+/** Each write up to the first one on the new host. The join and the delete of a dead node are killed in killed.test.ts. */
+function beforeJoin(moments: readonly Moment[]): Moment[] {
+    const first = moments.findIndex(({ what }) => what.startsWith("program c4 "));
+    return moments.slice(0, first + 1).filter(({ what }) => /^(api-write|etcd-write|program) /.test(what));
 }
 
 describeKilled("a successor that is killed as it removes the dead member", OPERATIONS.slice(-1), (moments) =>
     moments.filter(({ what }) => what.startsWith("etcd-write")),
 );
 
-describeKilled("a successor that is killed at any change around its join @long", OPERATIONS, outsideJoin);
+describeKilled("a successor that is killed at any write before its join @long", OPERATIONS, beforeJoin);
