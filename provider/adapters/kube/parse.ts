@@ -46,7 +46,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
 /** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet is silent. */
 function notReadyReasonOf(ready: Fields | undefined): string | undefined {
     if (ready?.text("status") !== "False") return undefined;
-    return ready.text("message") ?? ready.text("reason") ?? "no reason given";
+    return ready.text("message") ?? ready.text("reason");
 }
 
 function nonEmpty(items: readonly string[]): readonly string[] | undefined {
