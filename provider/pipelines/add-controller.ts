@@ -25,79 +25,77 @@ import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { deleteStaleObject } from "../stages/membership/delete-objects";
+import { around, pipeline, Result, step } from "./pipeline";
+
+/** A dry run does not know the new member's ID. etcd never assigns this one. */
+const NO_MEMBER_YET = 0n;
 
 /**
- * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `stale`: the EtcdMember that a removal of
- * this host left; it goes once all checks have passed. Answers its member ID.
+ * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `stale`: the EtcdMember that a
+ * removal of this host left behind; it is deleted once all checks have passed.
  */
-export async function addController(
-    operation: HostOperation,
-    controllers: readonly HostView[],
-    stale?: EtcdMemberObject,
-): Promise<bigint> {
-    await checkBeforeJoin(operation, controllers);
-    const files = await planConfiguration(operation);
-    await runBeforeAdd(operation);
-    if (stale !== undefined) await deleteStaleObject(operation, stale);
-    await backUpBefore(operation, "add");
-    await recordJoin(operation);
-    await putFiles(operation);
-    await syncConfiguration(operation, files);
-    await syncRegistry(operation);
-    await stageBinary(operation);
-    await labelSelinux(operation);
-    await writeConfiguration(operation);
-    await giveEnvironment(operation);
+export const addController = pipeline(
+    (operation: HostOperation, controllers: readonly HostView[], stale?: EtcdMemberObject) => {
+        const files = new Result<CopyPlan>({ files: [], directories: [], orphans: [] });
+        const memberId = new Result(NO_MEMBER_YET);
+        return [
+            step(checkBeforeJoin, controllers),
+            files.from(planConfiguration),
+            runBeforeAdd,
+            stale && step(deleteStaleObject, stale),
+            step(backUpBefore, "add"),
+            recordJoin,
+            putFiles,
+            step(syncConfiguration, files),
+            syncRegistry,
+            stageBinary,
+            labelSelinux,
+            writeConfiguration,
+            giveEnvironment,
+            stretchLock,
+            around(withJoinToken, [
+                installService,
+                step(giveOwners, files),
+                step(proveJoinable, "starting k0s"),
+                startService,
+                memberId.from(waitForVoter, idsOf(operation)),
+            ]),
+            step(finishJoin, memberId),
+        ];
+    },
+);
 
-    await stretchLock(operation);
-    const memberId = await join(operation, files);
-    await settle(operation, memberId);
-    return memberId;
-}
-
-/**
- * Goes on with a join of ours that was interrupted after its etcd had started: from there k0s gets to the end by itself, if
- * its service runs.
- */
-export async function continueController(operation: HostOperation, own: Member): Promise<bigint> {
-    operation.progress.memberId = own.id;
-    await stretchLock(operation);
-    await startService(operation);
+/** Resumes a join that was interrupted after etcd had started. From there k0s completes it by itself, if its service runs. */
+export const continueController = pipeline((operation: HostOperation, own: Member) => {
     const others = idsOf(operation).filter((id) => id !== own.id);
-    const memberId = await waitForVoter(operation, others);
-    await settle(operation, memberId);
-    return memberId;
-}
+    const memberId = new Result(own.id);
+    return [
+        () => (operation.progress.memberId = own.id),
+        stretchLock,
+        startService,
+        memberId.from(waitForVoter, others),
+        step(finishJoin, memberId),
+    ];
+});
 
-/** From the token to a voter. */
-function join(operation: HostOperation, files: CopyPlan): Promise<bigint> {
-    return withJoinToken(operation, async () => {
-        await installService(operation);
-        await giveOwners(operation, files);
-        await proveJoinable(operation, "starting k0s");
-        await startService(operation);
-        return waitForVoter(operation, idsOf(operation));
-    });
-}
-
-/** From a voter to a node that is proven to be one of this cluster, and marked. */
-async function settle(operation: HostOperation, memberId: bigint): Promise<void> {
-    await shortenLock(operation);
-    await verifyEtcdCluster(operation, memberId);
-    await waitForApi(operation);
-    await waitForEtcdMemberObject(operation, memberId);
-    await waitForNode(operation);
-    await proveLock(operation);
-    await uncordonNode(operation);
-    await verifyMembership(operation, { added: memberId });
-    await registerWithMke(operation, true);
-    await relabelSelinux(operation);
-    await installEtcdMaintenance(operation);
-    await backUpAfter(operation, "add");
-    await runAfterAdd(operation);
-    await proveLock(operation);
-    await markJoined(operation);
-}
+/** Verifies that the new voter belongs to this cluster, and marks it. */
+const finishJoin = pipeline((_: HostOperation, memberId: bigint) => [
+    shortenLock,
+    step(verifyEtcdCluster, memberId),
+    waitForApi,
+    step(waitForEtcdMemberObject, memberId),
+    waitForNode,
+    proveLock,
+    uncordonNode,
+    step(verifyMembership, { added: memberId }),
+    step(registerWithMke, true),
+    relabelSelinux,
+    installEtcdMaintenance,
+    step(backUpAfter, "add"),
+    runAfterAdd,
+    proveLock,
+    markJoined,
+]);
 
 function idsOf({ clusterFacts }: HostOperation): bigint[] {
     return clusterFacts.members.map(({ id }) => id);

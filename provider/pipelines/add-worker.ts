@@ -13,46 +13,35 @@ import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
+import { around, pipeline, step } from "./pipeline";
 
-/** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is touched. */
-export async function addWorker(operation: HostOperation): Promise<void> {
-    await checkBeforeJoin(operation, []);
-    await runBeforeAdd(operation);
-    await recordJoin(operation);
-    await putFiles(operation);
-    await syncRegistry(operation);
-    await stageBinary(operation);
-    await labelSelinux(operation);
-    await giveEnvironment(operation);
-    await join(operation);
-    await settle(operation);
-}
+/** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
+export const addWorker = pipeline<HostOperation>(() => [
+    step(checkBeforeJoin, []),
+    runBeforeAdd,
+    recordJoin,
+    putFiles,
+    syncRegistry,
+    stageBinary,
+    labelSelinux,
+    giveEnvironment,
+    around(withJoinToken, [installService, startService, seeNodeJoin, proveLock, uncordonNode]),
+    finishJoin,
+]);
 
-/** Goes on with a join of ours that was interrupted after its service had been installed: from there k0s gets on by itself. */
-export async function continueWorker(operation: HostOperation): Promise<void> {
-    await start(operation);
-    await settle(operation);
-}
+/** Resumes a join that was interrupted after the service was installed. From there k0s completes it by itself. */
+export const continueWorker = pipeline<HostOperation>(() => [
+    startService,
+    waitForNode,
+    proveLock,
+    uncordonNode,
+    finishJoin,
+]);
 
-async function settle(operation: HostOperation): Promise<void> {
-    await relabelSelinux(operation);
-    await registerWithMke(operation, false);
-    await runAfterAdd(operation);
-    await proveLock(operation);
-    await markJoined(operation);
-}
-
-function join(operation: HostOperation): Promise<void> {
-    return withJoinToken(operation, async () => {
-        await installService(operation);
-        await start(operation, seeNodeJoin);
-    });
-}
-
-/** From an installed service to a Node that takes pods. */
-async function start(operation: HostOperation, wait = waitForNode): Promise<void> {
-    await startService(operation);
-    await wait(operation);
-    await proveLock(operation);
-    await uncordonNode(operation);
-}
+const finishJoin = pipeline<HostOperation>(() => [
+    relabelSelinux,
+    step(registerWithMke, false),
+    runAfterAdd,
+    proveLock,
+    markJoined,
+]);

@@ -9,19 +9,20 @@ import { checkFiles } from "../stages/files/program-files";
 import { tellImages } from "../stages/files/configuration-notes";
 import { foreseeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
+import { pipeline, step } from "./pipeline";
 
 /**
  * What MKE 4 checks before a blank host receives k0s, for either role; nothing is changed. `controllers` are those that
  * try their way to the host (safety.md 16).
  */
-export async function checkBeforeJoin(operation: HostOperation, controllers: readonly HostView[]): Promise<void> {
-    await preflight(operation);
-    await tellImages(operation);
-    await checkVersionsToInstall(operation);
-    await checkFiles(operation);
-    await verifySource(operation);
-    await foreseeRegistration(operation);
-    await requireStableCluster(operation, { nodeNames: [operation.nodeName], memberIds: [] });
-    await checkReachability(operation, controllers);
-    await checkKonnectivity(operation);
-}
+export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controllers: readonly HostView[]) => [
+    preflight,
+    tellImages,
+    checkVersionsToInstall,
+    checkFiles,
+    verifySource,
+    foreseeRegistration,
+    step(requireStableCluster, { nodeNames: [nodeName], memberIds: [] }),
+    step(checkReachability, controllers),
+    checkKonnectivity,
+]);

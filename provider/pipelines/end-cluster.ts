@@ -7,39 +7,32 @@ import { recordOf, recordRemoval } from "../stages/record-operation";
 import { stopLastController, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import { resetMachine } from "./remove-worker";
+import { pipeline, step } from "./pipeline";
 
 /**
- * Removes the last controller, and with it the cluster. It has no survivor to help, so it is asked itself (safety.md 24). `ended`:
- * called as soon as the cluster is no more; what is left is on the machine.
+ * Removes the last controller, which destroys the cluster. No other controller exists, so it is its own helper (safety.md 24).
+ * `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
-export async function endCluster(host: HostOperation, ended: () => void): Promise<void> {
-    await requireResettable(host, true);
-    await runBeforeRemove(host);
-    await backUpBefore(host, "remove");
-    await proveUnchanged(host, "removing the last controller");
-    await recordEnd(host);
-    await stopLastController(host);
-    host.held.forget();
-    ended();
-    await resetRest(host);
-}
+export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void) => [
+    step(requireResettable, true),
+    runBeforeRemove,
+    step(backUpBefore, "remove"),
+    step(proveUnchanged, "removing the last controller"),
+    // From here on, a stopped k0s on this host means that the cluster is destroyed, and the next delete only resets the host.
+    step(recordRemoval, host, { ...recordOf(host, "remove", host.cluster.helperFacts.memberId), endsCluster: true }),
+    stopLastController,
+    () => host.held.forget(),
+    onDestroyed,
+    resetStoppedHost,
+]);
 
-/** Resets a machine of a cluster that has ended: nobody is left to be asked, nor to hold a lock. */
-export async function resetAfterEnd(machine: Machine): Promise<void> {
-    machine.log.line("its cluster has ended: only the machine is reset");
-    await requireResettable(machine);
-    await runBeforeRemove(machine);
-    await stopService(machine);
-    await resetRest(machine);
-}
+/** Resets a host of a destroyed cluster. There is no API to query and no lock to hold. */
+export const resetAfterEnd = pipeline(({ log }: Machine) => [
+    () => log.line("its cluster has ended: only the machine is reset"),
+    requireResettable,
+    runBeforeRemove,
+    stopService,
+    resetStoppedHost,
+]);
 
-async function resetRest(machine: Machine): Promise<void> {
-    await removeEtcdMaintenance(machine);
-    await resetMachine(machine, { machine: "reset" });
-}
-
-/** From here on a stopped k0s on this machine means that the cluster has ended, and the next `delete` only resets it. */
-function recordEnd(host: HostOperation): Promise<void> {
-    const record = recordOf(host, "remove", host.cluster.helperFacts.memberId);
-    return recordRemoval(host, host, { ...record, endsCluster: true });
-}
+const resetStoppedHost = pipeline<Machine>(() => [removeEtcdMaintenance, step(resetMachine, { machine: "reset" })]);

@@ -10,23 +10,23 @@ import type { HostOperation } from "../stages/operation";
 import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
+import { pipeline, step } from "./pipeline";
 
-/** Brings a node that is there to what it should be, and marks it. Never resets, never removes (safety.md 13). */
-export async function mendNode(operation: HostOperation, mending: Mending): Promise<void> {
-    if (mending === "start") await startService(operation);
-    if (mending === "restart") await restartForNode(operation);
-    if (mending === "start" || mending === "restart") await waitForService(operation);
-    if (mending !== "adopt") await waitForNode(operation);
-    // Where k0s was left alone, its worker is as it was seen.
-    await markAdopted(operation, mending === "adopt" ? operation.hostFacts.apiServer : undefined);
-    await registerWithMke(operation, isInterruptedJoin(operation));
-}
+/** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
+export const mendNode = pipeline((operation: HostOperation, action: Mending) => [
+    action === "start" && [startService, waitForService],
+    action === "restart" && [restartForNode, waitForService],
+    action !== "adopt" && waitForNode,
+    // If k0s was not touched, the kubelet still uses the API server that the probe saw.
+    step(markAdopted, action === "adopt" ? operation.hostFacts.apiServer : undefined),
+    step(registerWithMke, isInterruptedJoin(operation)),
+]);
 
-/** Carries out one row of the repair table; a node with nothing to mend is only marked again. */
-export async function repairNode(operation: HostOperation, { action, uncordon }: Repair): Promise<void> {
-    await mendNode(operation, isMending(action) ? action : "adopt");
-    if (uncordon) await uncordonNode(operation);
-}
+/** Applies one row of the repair table. A healthy node is only marked again. */
+export const repairNode = pipeline((_: HostOperation, { action, uncordon }: Repair) => [
+    step(mendNode, isMending(action) ? action : "adopt"),
+    uncordon && uncordonNode,
+]);
 
 /** A join of ours ended after its controller was a member and before MKE heard of it: the members changed after all. */
 function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostOperation): boolean {

@@ -2,25 +2,29 @@ import { addHost, type DecideHosts, removeHost } from "../decide/mke/mke-hosts";
 import { updateMkeConfig } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
+import { pipeline, Result, step } from "./pipeline";
 
-/**
- * MKE's side of an add: release Ready, host in MkeConfig, add-ons scaled, workloads spread. Nothing where the cluster has no
- * MkeConfig. `membershipChanged`: etcd has a new member.
- */
-export function registerWithMke(operation: HostOperation, membershipChanged: boolean): Promise<void> {
-    return updateMke(operation, addHost, membershipChanged);
-}
+/** Adds the host to MkeConfig and waits for MKE to scale. Empty on plain k0s. `membershipChanged`: etcd has a new member. */
+export const registerWithMke = pipeline((_: HostOperation, membershipChanged: boolean) =>
+    step(updateMke, addHost, membershipChanged),
+);
 
-/** Its counterpart: host out of MkeConfig, add-ons scaled in, workloads spread. Done also for a host that does not answer. */
-export function deregisterFromMke(operation: Operation, membershipChanged: boolean): Promise<void> {
-    return updateMke(operation, removeHost, membershipChanged);
-}
+/** Removes the host from MkeConfig, even if the host is unreachable. */
+export const deregisterFromMke = pipeline((_: Operation, membershipChanged: boolean) =>
+    step(updateMke, removeHost, membershipChanged),
+);
 
-async function updateMke(operation: Operation, decide: DecideHosts, membershipChanged: boolean): Promise<void> {
-    if (!hasMke(operation)) return;
-    await waitForRelease(operation, decide);
-    const changed = await updateMkeConfig(operation, decide);
-    if (operation.kind !== "controller" || !(changed || membershipChanged)) return;
-    await waitForAddons(operation);
-    if (membershipChanged && operation.inputs.mke.redistributeWorkloads) await redistributeWorkloads(operation);
-}
+const updateMke = pipeline((operation: Operation, decide: DecideHosts, membershipChanged: boolean) => {
+    if (!hasMke(operation)) return [];
+    const configChanged = new Result(false);
+    return [
+        step(waitForRelease, decide),
+        configChanged.from(updateMkeConfig, decide),
+        operation.kind === "controller" && step(scaleMke, configChanged, membershipChanged),
+    ];
+});
+
+const scaleMke = pipeline(({ inputs }: Operation, configChanged: boolean, membershipChanged: boolean) => [
+    (configChanged || membershipChanged) && waitForAddons,
+    membershipChanged && inputs.mke.redistributeWorkloads && redistributeWorkloads,
+]);

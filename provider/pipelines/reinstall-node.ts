@@ -1,10 +1,8 @@
-import { shareAddress } from "../model/addresses";
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import type { KnownSettings, OperationRecord } from "../model/host";
-import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { checkVersions } from "../stages/checks/check-versions";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
-import { proveLock, shortenLock, stretchLock } from "../stages/prove-lock";
+import { stretchLock } from "../stages/prove-lock";
 import { markHost, noteSettings, recordOf, recordReinstall } from "../stages/record-operation";
 import {
     mayGoBack,
@@ -18,12 +16,13 @@ import {
 import { writeEnvironment } from "../stages/service/environment";
 import { foreseeReinstall } from "../stages/service/foresee-reinstall";
 import { restartService } from "../stages/service/install-service";
-import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForNode } from "../stages/node/wait-for-node";
-import { seeServiceUp, waitForService } from "../stages/service/wait-for-service";
 import { changeEntry } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
+import { around, pipeline, Result, step } from "./pipeline";
+import { checkOtherControllers, verifyRestarted, waitForRestarted } from "./restart";
+import { whileUnavailable } from "./drain";
 
 /**
  * Gives a running node's k0s other settings (flags, taints, configuration) and starts it with them, then has MkeConfig list
@@ -31,42 +30,54 @@ import { commandDeadline } from "../stages/timing";
  * is. It ends without its mark: the caller marks the node, and with that the record of the reinstall goes. `stopped`: its
  * service is to be enabled as well.
  */
-export async function reinstallNode(
-    operation: HostOperation,
-    plan: ReinstallPlan,
-    { stopped }: { readonly stopped: boolean },
-): Promise<void> {
-    const restart = plan.restart || stopped;
-    const record: OperationRecord = { ...recordOf(operation, "reinstall"), restart, settings: plan.settings };
-    const change = async (): Promise<void> => {
-        await check(operation, restart);
-        await recordReinstall(operation, record);
-        await write(operation, plan);
-        if (restart) await restartToTheEnd(operation, plan, stopped);
-    };
-    await (restart ? operation.whileAway(change) : change());
-    await noteSettings(operation, commandDeadline());
-    if (plan.entry === undefined) return;
-    // k0s runs with its new settings: what is left to do is no reason for another restart.
-    if (restart) await markHost(operation, { ...record, restart: false }, commandDeadline());
-    await changeEntry(operation, plan.entry);
+export const reinstallNode = pipeline(
+    (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
+        const restart = plan.restart || stopped;
+        const record: OperationRecord = { ...recordOf(operation, "reinstall"), restart, settings: plan.settings };
+        const change = [
+            checkVersions,
+            restart && checkOtherControllers,
+            step(recordReinstall, record),
+            step(writeSettings, plan),
+            restart && [
+                step(restartWith, plan, stopped),
+                operation.kind === "controller" && waitForKubelet,
+                waitForNode,
+            ],
+        ];
+        return [
+            restart ? around<HostOperation>(whileUnavailable, change) : change,
+            () => noteSettings(operation, commandDeadline()),
+            plan.entry && [
+                // k0s runs with its new settings, so a resumed run must not restart it again.
+                restart && (() => markHost(operation, { ...record, restart: false }, commandDeadline())),
+                step(changeEntry, plan.entry),
+            ],
+        ];
+    },
+);
+
+/** What a dry run assumes about changed settings. Only comparing the files on the host can show that no restart is needed. */
+export function expectedReinstall(): Result<ReinstallPlan | undefined> {
+    const files = { unit: undefined, config: undefined, environment: false, entry: undefined };
+    return new Result<ReinstallPlan | undefined>({ ...files, restart: true, back: [], settings: [], notes: [] });
 }
 
-async function restartToTheEnd(operation: HostOperation, plan: ReinstallPlan, stopped: boolean): Promise<void> {
-    await restartWith(operation, plan, stopped);
-    if (operation.kind === "controller") await waitForKubelet(operation);
-    await waitForNode(operation);
-}
+/** Applies the current settings to an unfinished join, which may have failed because of the earlier ones (`before`). */
+export const correctSettings = pipeline((_: HostOperation, before: KnownSettings) => {
+    const plan = expectedReinstall();
+    return [plan.from(foreseeReinstall, before), step(applyCorrection, plan)];
+});
 
-/** For a join that did not end, perhaps because of what k0s was given (`before`): it gets what the program says now. */
-export async function correctSettings(operation: HostOperation, before: KnownSettings): Promise<void> {
-    const plan = await foreseeReinstall(operation, before);
-    if (plan === undefined) return;
-    await write(operation, plan);
-    await (isVoter(operation) ? restartWith(operation, plan, false) : restartService(operation));
-    // Its entry may have been written before the join was interrupted.
-    if (plan.entry !== undefined) await changeEntry(operation, plan.entry);
-}
+const applyCorrection = pipeline(
+    (operation: HostOperation, plan: ReinstallPlan | undefined) =>
+        plan && [
+            step(writeSettings, plan),
+            isVoter(operation) ? step(restartWith, plan, false) : restartService,
+            // Its entry may have been written before the join was interrupted.
+            plan.entry && step(changeEntry, plan.entry),
+        ],
+);
 
 /** The others count on it already. */
 function isVoter(operation: HostOperation): boolean {
@@ -74,61 +85,34 @@ function isVoter(operation: HostOperation): boolean {
     return operation.kind === "controller" && own !== undefined && own.name !== "" && !own.learner;
 }
 
-async function write(operation: HostOperation, plan: ReinstallPlan): Promise<void> {
-    if (plan.config !== undefined) await writeConfigAgain(operation, plan.config);
-    if (plan.environment) await writeEnvironment(operation);
-    await rewriteService(operation, plan);
-}
+const writeSettings = pipeline((_: HostOperation, plan: ReinstallPlan) => [
+    plan.config && step(writeConfigAgain, plan.config),
+    plan.environment && writeEnvironment,
+    step(rewriteService, plan),
+]);
 
-async function check(operation: HostOperation, restart: boolean): Promise<void> {
-    await checkVersions(operation);
-    if (operation.kind === "worker" || !restart) return;
-    const own = ownMember(operation);
-    const exempt = { nodeNames: bystanders(operation), memberIds: own === undefined ? [] : [own.id] };
-    await requireStableCluster(operation, exempt);
-}
-
-/** The node itself, and workers: a broken one is no reason to leave the controllers as they are. */
-function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
-    const peers = members.flatMap(({ peerHosts }) => peerHosts);
-    const workers = nodes.filter(({ addresses }) => !shareAddress(addresses, peers));
-    return [nodeName, ...workers.map(({ name }) => name)];
-}
-
-async function restartWith(operation: HostOperation, plan: ReinstallPlan, stopped: boolean): Promise<void> {
-    const isController = operation.kind === "controller";
-    if (isController) await stretchLock(operation);
+const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stopped: boolean) => {
     const restart = { begun: false };
-    try {
-        await restartReinstalled(operation, { stopped }, () => void (restart.begun = true));
-        await waitForRestarted(operation);
-    } catch (error) {
-        throw restart.begun ? await goBack(operation, plan, error) : error;
-    }
-    if (!isController) return proveLock(operation);
-    await shortenLock(operation);
-    const own = ownMember(operation);
-    if (own !== undefined) await verifyEtcdCluster(operation, own.id);
-    await waitForApi(operation);
-    await verifyMembership(operation, {});
-}
-
-/**
- * For a controller also where the engine has gone meanwhile: of one or two controllers, one that does not come up leaves nobody
- * an API, and no later run could put its settings back. A worker's k0s answers although its kubelet cannot start.
- */
-async function waitForRestarted(operation: HostOperation): Promise<void> {
-    const isController = operation.kind === "controller";
-    await (isController ? seeServiceUp(operation) : waitForService(operation));
-    if (!isController) await waitForKubelet(operation);
-}
+    const orRollBack = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
+        run().catch(async (error: unknown) => {
+            throw restart.begun ? await rollBack(operation, plan, error) : error;
+        });
+    return [
+        kind === "controller" && stretchLock,
+        around(orRollBack, [
+            step(restartReinstalled, { stopped }, () => void (restart.begun = true)),
+            waitForRestarted,
+        ]),
+        verifyRestarted,
+    ];
+});
 
 /** Where k0s did not come up. Answers the error that counts, `cause`, with what has become of the settings. */
-async function goBack(operation: HostOperation, plan: ReinstallPlan, cause: unknown): Promise<unknown> {
+async function rollBack(operation: HostOperation, plan: ReinstallPlan, cause: unknown): Promise<unknown> {
     const isItsFault = cause instanceof TimeoutError || cause instanceof CommandError;
     if (plan.back.length === 0 || !isItsFault) return cause;
     try {
-        return withAdvice(cause, await backToWhatWorked(operation, plan));
+        return withAdvice(cause, await restoreSettings(operation, plan));
     } catch (error) {
         const why = messageOf(error);
         operation.log.line(`the old settings could not be put back: ${why}`, "quiet");
@@ -136,7 +120,7 @@ async function goBack(operation: HostOperation, plan: ReinstallPlan, cause: unkn
     }
 }
 
-async function backToWhatWorked(operation: HostOperation, plan: ReinstallPlan): Promise<string> {
+async function restoreSettings(operation: HostOperation, plan: ReinstallPlan): Promise<string> {
     const { log } = operation;
     if (!(await mayGoBack(operation, commandDeadline()))) {
         log.line("k0s answers and other members of etcd are not healthy: it is not restarted again", "quiet");

@@ -1,6 +1,5 @@
 import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
-import { bothEnd } from "../basics/both-end";
 import { defined } from "../basics/defined";
 import type { Member } from "../model/cluster";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
@@ -25,129 +24,108 @@ import { recordOf, recordRemoval } from "../stages/record-operation";
 import { checkVersions } from "../stages/checks/check-versions";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { Operation } from "../stages/operation";
-import { beforeRemoval, deregister, drain, resetMachine, type WorkerRemoval } from "./remove-worker";
+import { beforeRemoval, deregister, resetMachine, type WorkerRemoval } from "./remove-worker";
+import { concurrently, on, pipeline, step } from "./pipeline";
+import { drain } from "./drain";
 
 /** What of a controller is left to remove: decided by the matrix, found in the facts. */
 export interface ControllerRemoval
     extends WorkerRemoval, Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {}
 
 /**
- * Takes one controller out: drained, out of etcd as a survivor sees it, its records deleted, its machine reset. Drain comes
- * before the leave, because the kubelet ends with it (observed.md 2); only broken hosts follow the other order.
+ * Drains a controller, removes it from etcd, deletes its objects and resets its host. The drain comes first because leaving etcd
+ * stops the kubelet (observed.md 2); only broken hosts follow the other order.
  */
-export async function removeController(operation: Operation, removal: ControllerRemoval): Promise<void> {
+export const removeController = pipeline((operation: Operation, removal: ControllerRemoval) => {
     const { held, inputs, nodeName, clusterFacts } = operation;
-    const { host, member, steps } = removal;
+    const { host, member, node, steps } = removal;
     const finished = finishedLeave(held.found, inputs, removal);
-    await checkVersions(operation);
-    // What is left of one whose member went in an earlier run changes no membership any more: it waits for nobody.
-    if (finished === undefined) {
-        await requireStableCluster(operation, exemptFromHealth(clusterFacts, nodeName, member));
-    }
-    await beforeRemoval(operation, removal);
-    if (member !== undefined) await backUpBefore(operation, "remove");
-    await recordRemoval(operation, host, recordOf(operation, removal.recordAs ?? "remove", member?.id ?? finished));
-
-    const isObjectFirst = steps.order === "object-first" || isMarkedLeft(removal);
-    if (isObjectFirst) await deleteObject(operation, removal);
-    const hasEnded = steps.order !== "leave-first" && (await endsInDrain(operation, removal));
-    await stretchLock(operation);
-    // One that has ended meanwhile cannot take itself out (safety.md 10).
-    await leaveEtcd(operation, hasEnded ? { ...removal, howToLeave: "member-remove" } : removal);
-    if (member !== undefined) await proveLeft(operation, member.id);
-    if (steps.order === "leave-first") await waitUntilMarked(operation, removal);
-    await proveLock(operation);
-    // k0s marks the object when it gets to it; etcd has spoken, and the machine waits for nobody.
-    await bothEnd(
-        isObjectFirst ? undefined : deleteObject(operation, removal),
-        takeDown(operation, removal, hasEnded || steps.order === "leave-first"),
-    );
-    await verifyMembership(operation, defined({ removed: member?.id }));
     const gone = member?.id ?? finished;
-    if (gone !== undefined) await recordRemoved(operation, gone, host);
-    const membershipChanged = gone !== undefined;
-    if (membershipChanged) await warnOfStaleKubeProxy(operation);
-    await deregister(operation, removal, membershipChanged);
-    if (membershipChanged) await backUpAfter(operation, "remove");
-}
-
-/** Then there is nothing to wait for, and it goes where the matrix has it. */
-function isMarkedLeft({ member, object }: ControllerRemoval): boolean {
-    return member === undefined && object?.joined === "False";
-}
-
-/** What there is beside etcd: k0s, the records that go by the node's name, the machine. */
-async function takeDown(operation: Operation, removal: ControllerRemoval, drainsNow: boolean): Promise<void> {
-    const { host, member, steps } = removal;
-    if (host !== undefined) {
-        await proveSameEtcd(host);
-        await stopLeaver(host);
-    }
-    await shortenLock(operation);
-    if (drainsNow) await drainIfAsked(operation, removal);
-    await deleteRecords(operation, removal);
-    if (host === undefined) return;
-    if (member !== undefined) {
-        await proveLeft(operation, member.id);
-        await deleteRenamed(operation, member, removal.object);
-    }
-    await operation.held.prove();
-    await removeEtcdMaintenance(host);
-    await resetMachine(host, steps, () => proveLock(operation));
-    tellEtcdLeftovers(operation);
-}
-
-/** Where the matrix says to wait for the object, the wait failing is the removal failing, with the host as it was. */
-async function waitUntilMarked(operation: Operation, { object, steps, resumes }: ControllerRemoval): Promise<void> {
-    if (object === undefined || steps.leave !== "wait-joined-false" || resumes !== undefined) return;
-    await waitUntilMarkedLeft(operation, object);
-}
-
-async function deleteObject(operation: Operation, removal: ControllerRemoval): Promise<void> {
-    const { object, steps } = removal;
-    if (object === undefined || !steps.deleteObject) return;
-    if (steps.order === "object-first") await waitUntilMarked(operation, removal);
-    await deleteEtcdMember(operation, object);
-}
-
-async function drainIfAsked(
-    operation: Operation,
-    { node, steps }: ControllerRemoval,
-    watch?: KubeletWatch,
-): Promise<void> {
-    if (node !== undefined && steps.drain) await drain(operation, watch);
-}
-
-/** True where nobody reaches the host and its kubelet ends meanwhile: the rest of the drain follows the leave then. */
-async function endsInDrain(operation: Operation, removal: ControllerRemoval): Promise<boolean> {
-    const { host, node } = removal;
     const watch = host === undefined && node !== undefined ? KubeletWatch.of(operation, node) : undefined;
-    await drainIfAsked(operation, removal, watch);
-    return watch?.hasEnded === true;
+    return [
+        checkVersions,
+        // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
+        finished === undefined && step(requireStableCluster, exemptFromHealth(clusterFacts, nodeName, member)),
+        step(beforeRemoval, removal),
+        member && step(backUpBefore, "remove"),
+        step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove", gone)),
+        isObjectFirst(removal) && step(deleteObject, removal),
+        steps.order !== "leave-first" && node && steps.drain && step(drain, watch),
+        step(leaveAndReset, removal, watch),
+        step(verifyMembership, defined({ removed: member?.id })),
+        gone !== undefined && [step(recordRemoved, gone, host), warnOfStaleKubeProxy],
+        step(deregister, removal, gone !== undefined),
+        gone !== undefined && step(backUpAfter, "remove"),
+    ];
+});
+
+/** An EtcdMember that is already marked as left needs no wait. */
+function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
+    return steps.order === "object-first" || (member === undefined && object?.joined === "False");
 }
 
-async function leaveEtcd(operation: Operation, removal: ControllerRemoval): Promise<void> {
-    const { member, object, steps, howToLeave } = removal;
-    if (member === undefined) return;
-    if (steps.leave === "wait-left") return waitUntilLeft(operation, member);
-    if (steps.leave !== "leave") return;
-    await moveLeadershipAway(operation, removal, member);
-    if (howToLeave === "spec-leave" && object !== undefined) await leaveBySpec(operation, member, object);
-    else await leaveById(operation, member, object);
-}
+const leaveAndReset = pipeline((_: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
+    const { member, steps } = removal;
+    // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
+    const hasDied = watch?.hasEnded === true;
+    return [
+        stretchLock,
+        member && [
+            step(leaveEtcd, hasDied ? { ...removal, howToLeave: "member-remove" } : removal, member),
+            step(proveLeft, member.id),
+        ],
+        steps.order === "leave-first" && step(waitUntilMarked, removal),
+        proveLock,
+        // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
+        concurrently(
+            !isObjectFirst(removal) && step(deleteObject, removal),
+            step(tearDown, removal, hasDied || steps.order === "leave-first"),
+        ),
+    ];
+});
 
-async function moveLeadershipAway(operation: Operation, { host }: ControllerRemoval, member: Member): Promise<void> {
-    if (host === undefined || member.learner || member.health !== "healthy") return;
-    await moveLeadership(operation, host.target, member);
-}
+const leaveEtcd = pipeline((_: Operation, { host, object, steps, howToLeave }: ControllerRemoval, member: Member) => [
+    steps.leave === "wait-left" && step(waitUntilLeft, member),
+    steps.leave === "leave" && [
+        host && !member.learner && member.health === "healthy" && step(moveLeadership, host.target, member),
+        howToLeave === "spec-leave" && object !== undefined
+            ? step(leaveBySpec, member, object)
+            : step(leaveById, member, object),
+    ],
+]);
 
-async function deleteRecords(operation: Operation, removal: ControllerRemoval): Promise<void> {
-    const { node, controlNode, member, object } = removal;
-    await proveLock(operation);
-    if (node !== undefined) await deleteNode(operation, node);
-    if (controlNode !== undefined) await deleteControlNode(operation, controlNode);
-    await deleteControllerLeases(operation, { memberId: member?.id, object, names: namesOf(operation, removal) });
-}
+/** Everything besides etcd: the service, the objects named after the node, and the host. */
+const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, drainsNow: boolean) => {
+    const { host, member, node, controlNode, object, steps } = removal;
+    return [
+        on(host, [proveSameEtcd, stopLeaver]),
+        shortenLock,
+        drainsNow && node && steps.drain && drain,
+        proveLock,
+        node && step(deleteNode, node),
+        controlNode && step(deleteControlNode, controlNode),
+        step(deleteControllerLeases, { memberId: member?.id, object, names: namesOf(operation, removal) }),
+        on(host, [
+            member && [step(proveLeft, member.id), step(deleteRenamed, member, object)],
+            () => operation.held.prove(),
+            removeEtcdMaintenance,
+            step(resetMachine, steps, () => proveLock(operation)),
+            tellEtcdLeftovers,
+        ]),
+    ];
+});
+
+/** If the matrix requires this wait and it fails, the removal fails with the host unchanged. */
+const waitUntilMarked = pipeline(
+    (_: Operation, { object, steps, resumes }: ControllerRemoval) =>
+        object && steps.leave === "wait-joined-false" && resumes === undefined && step(waitUntilMarkedLeft, object),
+);
+
+const deleteObject = pipeline((_: Operation, removal: ControllerRemoval) => {
+    const { object, steps } = removal;
+    if (object === undefined || !steps.deleteObject) return [];
+    return [steps.order === "object-first" && step(waitUntilMarked, removal), step(deleteEtcdMember, object)];
+});
 
 /** All by which its k0s may have gone. */
 function namesOf({ nodeName }: Operation, { host, object, controlNode }: ControllerRemoval): string[] {

@@ -2,16 +2,14 @@ import type { RemovePlan } from "../decide/plans/plan";
 import type { OperationRecord } from "../model/host";
 import { runAfterRemove, runBeforeRemove, skippedHooks } from "../stages/hooks";
 import { deleteNode } from "../stages/node/delete-node";
-import { waitForDetach } from "../stages/node/volumes";
-import { MkeError, reasonOf } from "../basics/errors";
-import { cordonNode, drainNode, undoCordon, withFate } from "../stages/node/drain-node";
-import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import { proveLock } from "../stages/prove-lock";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { cleanFolders, forgetMachine, resetHost, stopService } from "../stages/service/reset-host";
 import { checkVersions } from "../stages/checks/check-versions";
 import { deregisterFromMke } from "./mke";
 import type { HostOperation, Machine, Operation } from "../stages/operation";
+import { around, on, pipeline, step } from "./pipeline";
+import { drain, whileUnavailable } from "./drain";
 
 /** What of a node is left to remove: decided by the matrix, found in the facts. */
 export interface WorkerRemoval extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "successor">> {
@@ -21,98 +19,51 @@ export interface WorkerRemoval extends Pick<RemovePlan, "steps" | "node">, Parti
     readonly recordAs?: OperationRecord["kind"];
 }
 
-/** Takes one worker out: drained, its Node deleted, its machine reset (observed.md 13). */
-export async function removeWorker(operation: Operation, removal: WorkerRemoval): Promise<void> {
+/** Drains a worker, deletes its Node and resets its host (observed.md 13). */
+export const removeWorker = pipeline((operation: Operation, removal: WorkerRemoval) => {
     const { node, steps } = removal;
-    // Where k0s is not installed there is nothing on the host but our mark.
+    // Without k0s installed, only the marker is on the host.
     const host = steps.machine === "none" ? undefined : removal.host;
-    const takeAway = (): Promise<void> => takeNodeAway(operation, removal, host);
-    await (node === undefined ? takeAway() : operation.whileAway(takeAway));
-    if (host !== undefined) {
-        await operation.held.prove();
-        await resetMachine(host, steps, () => proveLock(operation));
-    }
-    await deregister(operation, removal, false);
-    if (host === undefined && removal.host !== undefined) await forget(removal.host);
-}
+    const leave = [
+        checkVersions,
+        step(beforeRemoval, removal),
+        step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove")),
+        node && steps.drain && drain,
+        proveLock,
+        on(host, stopService),
+        node && [proveLock, step(deleteNode, node)],
+    ];
+    return [
+        node === undefined ? leave : around(whileUnavailable, leave),
+        on(host, [() => operation.held.prove(), step(resetMachine, steps, () => proveLock(operation))]),
+        step(deregister, removal, false),
+        host === undefined && on(removal.host, [proveLock, runAfterRemove, forgetMachine]),
+    ];
+});
 
-/** Until its Node is gone. */
-async function takeNodeAway(
-    operation: Operation,
-    removal: WorkerRemoval,
-    host: HostOperation | undefined,
-): Promise<void> {
-    const { node, steps } = removal;
-    await checkVersions(operation);
-    await beforeRemoval(operation, removal);
-    await recordRemoval(operation, host, recordOf(operation, removal.recordAs ?? "remove"));
-    if (node !== undefined && steps.drain) await drain(operation);
-    await proveLock(operation);
-    if (host !== undefined) await stopService(host);
-    if (node === undefined) return;
-    await proveLock(operation);
-    await deleteNode(operation, node);
-}
+/** Runs `hooks.beforeRemove` if the host may be changed. */
+export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pick<WorkerRemoval, "host">) =>
+    host === undefined
+        ? () => skippedHooks(inputs).forEach((line) => log.line(line, "quiet"))
+        : on(host, runBeforeRemove),
+);
 
-/** The program's own commands, where its host may be touched at all. */
-export async function beforeRemoval(operation: Operation, { host }: Pick<WorkerRemoval, "host">): Promise<void> {
-    const { inputs, log } = operation;
-    if (host === undefined) skippedHooks(inputs).forEach((line) => log.line(line, "quiet"));
-    else await runBeforeRemove(host);
-}
+/** MkeConfig lists hosts by address, so an entry stays if another machine's node has that address by now. */
+export const deregister = pipeline(
+    (
+        { clusterFacts, inputs, log }: Operation,
+        { successor }: Pick<WorkerRemoval, "successor">,
+        membershipChanged: boolean,
+    ) =>
+        successor === undefined || !clusterFacts.mke
+            ? step(deregisterFromMke, membershipChanged)
+            : () => log.line(`MkeConfig keeps ${inputs.host}: it is Node ${successor.name} on another machine now`),
+);
 
-/** MkeConfig lists hosts by address: an entry that another machine's node has by now is not ours to take out. */
-export async function deregister(
-    operation: Operation,
-    { successor }: Pick<WorkerRemoval, "successor">,
-    membershipChanged: boolean,
-): Promise<void> {
-    if (successor === undefined || !operation.clusterFacts.mke) return deregisterFromMke(operation, membershipChanged);
-    operation.log.line(`MkeConfig keeps ${operation.inputs.host}: it is Node ${successor.name} on another machine now`);
-}
-
-/** A join of ours that ended before k0s was installed has left no more than this. */
-async function forget(host: HostOperation): Promise<void> {
-    await proveLock(host);
-    await runAfterRemove(host);
-    await forgetMachine(host);
-}
-
-export async function drain(operation: Operation, watch?: KubeletWatch): Promise<void> {
-    if (!operation.inputs.drain.enabled) return;
-    await operation.takingTurnToDrain(async (turn) => {
-        await cordonNode(operation);
-        try {
-            await drainNode(operation, { turn, watch });
-            await waitForDetach(operation, { turn, watch });
-        } catch (error) {
-            throw error instanceof MkeError ? await giveBack(operation, error) : error;
-        }
-    });
-}
-
-/** The removal ends here, so the node stays: it is made schedulable again if it works and the cordon is ours. */
-async function giveBack(operation: Operation, error: MkeError): Promise<MkeError> {
-    const { nodeName, log } = operation;
-    try {
-        return withFate(error, `Node ${nodeName} ${await undoCordon(operation)}.`);
-    } catch (reason) {
-        log.line(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
-        return withFate(error, `Node ${nodeName} stays cordoned.`);
-    }
-}
-
-/** `prove`: that the lock is still held; a reset may take minutes. Nobody's lock counts where the cluster has ended. */
-export async function resetMachine(
-    host: Machine,
-    steps: Pick<RemovePlan["steps"], "machine">,
-    prove: () => Promise<void> = () => Promise.resolve(),
-): Promise<void> {
-    if (steps.machine === "reset") {
-        await resetHost(host);
-        await prove();
-    }
-    if (steps.machine === "none") return;
-    await runAfterRemove(host);
-    await cleanFolders(host);
-}
+/** `prove` checks that the lock is still held, because a reset can take minutes. A destroyed cluster has no lock. */
+export const resetMachine = pipeline(
+    (_: Machine, { machine }: Pick<RemovePlan["steps"], "machine">, prove?: () => Promise<void>) => [
+        machine === "reset" && [resetHost, prove],
+        machine !== "none" && [runAfterRemove, cleanFolders],
+    ],
+);

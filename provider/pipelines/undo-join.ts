@@ -4,18 +4,11 @@ import { proveLock } from "../stages/prove-lock";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
+import { pipeline, step } from "./pipeline";
 
-/** Takes back what our own interrupted join left, so that the join starts from nothing (safety.md 11). */
-export async function undoJoin(operation: HostOperation, undo: Undo): Promise<void> {
-    const { member } = undo;
-    if (undo.resetHost) {
-        await requireResettable(operation);
-        await stopService(operation);
-    }
-    if (member !== undefined) await removeUnstarted(operation, member);
-    if (!undo.resetHost) return;
-    await operation.held.prove();
-    await resetHost(operation);
-    await proveLock(operation);
-    await cleanFolders(operation);
-}
+/** Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). */
+export const undoJoin = pipeline(({ held }: HostOperation, undo: Undo) => [
+    undo.resetHost && [requireResettable, stopService],
+    undo.member && step(removeUnstarted, undo.member),
+    undo.resetHost && [() => held.prove(), resetHost, proveLock, cleanFolders],
+]);

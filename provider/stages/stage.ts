@@ -11,6 +11,19 @@ export interface Staged {
     readonly log: Log;
 }
 
+/** A stage, or several in sequence. Calling it runs it; `titles` lists the stages that the same call would run, without any I/O. */
+export interface Action<On, Args extends readonly unknown[] = [], Value = void> {
+    (operation: On, ...args: Args): Promise<Value>;
+    readonly titles: (operation: On, ...args: Args) => readonly string[];
+}
+
+export function action<On, Args extends readonly unknown[], Value>(
+    run: (operation: On, ...args: Args) => Promise<Value>,
+    titles: NoInfer<Action<On, Args>["titles"]>,
+): Action<On, Args, Value> {
+    return Object.assign(run, { titles });
+}
+
 /** The inputs that set time limits: their values, or their names. */
 interface Limits<T> {
     readonly timeouts: Readonly<Record<keyof NodeInputs["timeouts"], T>>;
@@ -85,8 +98,8 @@ export function stage<On extends Staged, Rest extends readonly unknown[], E exte
     limit: Limit,
     body: (operation: On, ...rest: Rest) => Promise<E>,
     { belongsTogether = false }: { readonly belongsTogether?: boolean } = {},
-): (operation: On, ...args: Given<Rest>) => Promise<ValueOf<E>> {
-    return async (operation, ...args) => {
+): Action<On, Given<Rest>, ValueOf<E>> {
+    const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
         if (!belongsTogether) await requireEngine(name);
         const { log, inputs } = operation;
         const end = await told(log, name, deadlineOf(limit, inputs), (deadline) =>
@@ -95,19 +108,20 @@ export function stage<On extends Staged, Rest extends readonly unknown[], E exte
         );
         return (end instanceof Answer ? end.value : undefined) as ValueOf<E>;
     };
+    return action(run, () => [name]);
 }
 
 async function told<E extends End>(
     log: Log,
     name: string,
     limit: Deadline,
-    action: (deadline: Deadline) => Promise<E>,
+    body: (deadline: Deadline) => Promise<E>,
 ): Promise<E> {
     log.line(`${name} …`);
     const started = performance.now();
     const elapsed = (): string => `${((performance.now() - started) / 1000).toFixed(1)} s`;
     try {
-        const end = await tellingProgress(log, name, limit, action);
+        const end = await tellingProgress(log, name, limit, body);
         const { text, from } = wordsOf(end instanceof Answer ? end.outcome : end);
         log.line(`${name} … ${text} after ${elapsed()}`, from);
         return end;
@@ -124,9 +138,12 @@ function wordsOf(outcome: Outcome): { readonly text: string; readonly from?: Log
 /** The stage only where the condition holds; else it is left out, without a line. */
 export function onlyWhere<On, Args extends readonly unknown[]>(
     condition: (operation: On, ...args: Args) => boolean,
-    run: (operation: On, ...args: Args) => Promise<void>,
-): (operation: On, ...args: Args) => Promise<void> {
-    return async (operation, ...args) => {
-        if (condition(operation, ...args)) await run(operation, ...args);
-    };
+    run: Action<On, Args>,
+): Action<On, Args> {
+    return action(
+        async (operation: On, ...args: Args) => {
+            if (condition(operation, ...args)) await run(operation, ...args);
+        },
+        (operation, ...args) => (condition(operation, ...args) ? run.titles(operation, ...args) : []),
+    );
 }

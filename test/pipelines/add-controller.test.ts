@@ -16,7 +16,7 @@ const argv = process.argv;
 
 afterEach(() => void (process.argv = argv));
 
-const add = ({ operation }: Scene, stale?: EtcdMemberObject): Promise<bigint> =>
+const add = ({ operation }: Scene, stale?: EtcdMemberObject): Promise<void> =>
     addController(operation, [operation.cluster.helper], stale);
 
 /** What was changed anywhere, and what was proven between. */
@@ -42,7 +42,8 @@ const SETTLING = [
 describe("adding a controller", () => {
     it("checks, records, installs, joins, verifies and marks, in this order, and answers the member's ID", async () => {
         const world = joining();
-        assert.equal(await add(world), memberId("c3"));
+        await add(world);
+        assert.equal(world.operation.progress.memberId, memberId("c3"));
         assert.deepEqual(stagesOf(world), [
             ...CHECKS,
             "checking configuration files",
@@ -201,7 +202,8 @@ describe("going on with an interrupted join", () => {
 
     it("starts the service and waits as a join does, without a token or an installation", async () => {
         const world = halfJoined();
-        assert.equal(await continueController(world.operation, own), memberId("c3"));
+        await continueController(world.operation, own);
+        assert.equal(world.operation.progress.memberId, memberId("c3"));
         assert.deepEqual(stagesOf(world), ["starting k0s", "joining etcd", ...SETTLING]);
         assert.deepEqual(steps(world).slice(0, 4), [
             "lock stretch 900",

@@ -32,7 +32,7 @@ function failing(after = 0): NonNullable<SceneOptions["helper"]> {
 
 const backups = ({ calls }: Scene): string[] => only(calls, "c1 backUp").map((call) => call.slice("c1 backUp ".length));
 
-const add = ({ operation }: Scene): Promise<bigint> => addController(operation, [operation.cluster.helper]);
+const add = ({ operation }: Scene): Promise<void> => addController(operation, [operation.cluster.helper]);
 
 describe("the backups of an operation", () => {
     it("are made on the helper before and after a join and a removal, with the files that k0s.yaml names", async () => {
@@ -81,7 +81,8 @@ describe("the backups of an operation", () => {
     it("only warn when the second one fails", async () => {
         const warning = /^warning: the cluster has no backup from after the change: .*the disk is full/;
         const join = joining({ helper: failing(1) });
-        assert.equal(await add(join), memberId("c3"));
+        await add(join);
+        assert.equal(join.operation.progress.memberId, memberId("c3"));
         assert.ok(join.lines.some((line) => warning.test(line)));
         assert.equal(stagesOf(join).at(-1), "marking the node");
         const removal = leaving({ helper: failing(1) });

@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
 import type { Operation } from "../operation";
-import { onlyWhere, stage } from "../stage";
+import { onlyWhere, stage, action } from "../stage";
 import { type BackupMoment, backUpOnHelper, backUpToDirectory } from "./backup-archive";
 
 type Change = Exclude<BackupMoment["change"], "backup">;
@@ -21,16 +21,6 @@ export const backUpBefore = onlyWhere(
     ),
 );
 
-/** The same after the change ("Post-operation backup"); a failure is a warning. */
-export async function backUpAfter(operation: Operation, change: Change): Promise<void> {
-    try {
-        await takeAfter(operation, change);
-    } catch (error) {
-        if (error instanceof EngineGoneError) throw error;
-        operation.log.line(`warning: the cluster has no backup from after the change: ${messageOf(error)}`, "quiet");
-    }
-}
-
 const takeAfter = onlyWhere(
     isWanted,
     stage(
@@ -40,6 +30,16 @@ const takeAfter = onlyWhere(
             take(operation, { when: "after", change }, deadline),
     ),
 );
+
+/** The same after the change ("Post-operation backup"); a failure is a warning. */
+export const backUpAfter = action(async (operation: Operation, change: Change) => {
+    try {
+        await takeAfter(operation, change);
+    } catch (error) {
+        if (error instanceof EngineGoneError) throw error;
+        operation.log.line(`warning: the cluster has no backup from after the change: ${messageOf(error)}`, "quiet");
+    }
+}, takeAfter.titles);
 
 function isWanted({ inputs }: Operation, _: Change): boolean {
     return !inputs.backup.skip;

@@ -8,7 +8,7 @@ import { NODE_LEASES } from "../../cluster/cluster-view";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { proveLock } from "../prove-lock";
-import { type Outcome, stage, withWarning } from "../stage";
+import { type Outcome, stage, withWarning, action } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const MARKED = "waiting for Joined=False";
@@ -140,13 +140,17 @@ export async function deleteRenamed(
 }
 
 /** Only after the leave is proven: the k0s leader waits for ever for a lease that is missing (observed.md 2). */
-export async function deleteControllerLeases(operation: Operation, leaver: Leaver): Promise<void> {
-    for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {
-        // It goes by its name alone.
-        await proveLock(operation);
-        await deleteLease(operation, name);
-    }
-}
+export const deleteControllerLeases = action(
+    async (operation: Operation, leaver: Leaver) => {
+        for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {
+            // It goes by its name alone.
+            await proveLock(operation);
+            await deleteLease(operation, name);
+        }
+    },
+    (operation, leaver) =>
+        leasesLeftBy(leaver, operation.clusterFacts).flatMap((name) => deleteLease.titles(operation, name)),
+);
 
 const deleteLease = stage(
     "deleting the controller's lease",

@@ -3,7 +3,7 @@ import { isMadeByK0s } from "../../adapters/k0s/references";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError } from "../../basics/errors";
-import type { HostOperation, Machine } from "../operation";
+import { type HostOperation, type Machine, hasMke } from "../operation";
 import { splitCommandLine } from "../../adapters/host/unit-command";
 import {
     type CopyPlan,
@@ -15,7 +15,7 @@ import {
     readOnHelper,
 } from "../files/copy-files";
 import { notePut, putOn } from "../record-operation";
-import { nothingToDo, onlyWhere, stage } from "../stage";
+import { nothingToDo, onlyWhere, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
 /** Where MKE 4 installs it (observed.md 13). */
@@ -29,11 +29,14 @@ export interface MaintenanceService {
     readonly texts: readonly string[];
 }
 
-/** As the helper has it; left out, without a line, where the cluster does without it. */
-export async function installEtcdMaintenance(operation: HostOperation): Promise<void> {
-    const service = await findMaintenance(operation, commandDeadline());
-    if (service !== undefined) await installMaintenance(operation, service);
-}
+/** Skipped silently if the helper controller lacks the service. Only MKE installs it, so a dry run lists it only there. */
+export const installEtcdMaintenance = action(
+    async (operation: HostOperation) => {
+        const service = await findMaintenance(operation, commandDeadline());
+        if (service !== undefined) await installMaintenance(operation, service);
+    },
+    (operation) => (hasMke(operation) ? [STAGE] : []),
+);
 
 async function findMaintenance(
     { cluster: { helper } }: HostOperation,

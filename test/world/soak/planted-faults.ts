@@ -146,10 +146,17 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "nodes are drained after they left",
-        edits: [{ file: "pipelines/remove-controller", from: /const hasEnded = .*;/, to: "const hasEnded = true;" }],
+        edits: [
+            { file: "pipelines/remove-controller", from: 'steps.order !== "leave-first"', to: "false" },
+            { file: "pipelines/remove-controller", from: /const hasDied = .*;/, to: "const hasDied = true;" },
+        ],
         in: CALM,
     },
-    { what: "nodes are not drained", edits: [does("pipelines/remove-worker", "drain", "return;")], in: CALM },
+    {
+        what: "nodes are not drained",
+        edits: [{ file: "pipelines/drain", from: "inputs.drain.enabled", to: "false" }],
+        in: CALM,
+    },
     {
         what: "pods of DaemonSets are evicted",
         edits: [does("stages/node/drain-round", "mustGo", "return true;")],

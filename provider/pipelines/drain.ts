@@ -1,0 +1,42 @@
+import { waitForDetach } from "../stages/node/volumes";
+import { MkeError, reasonOf } from "../basics/errors";
+import { cordonNode, drainNode, undoCordon, withFate, type DrainConditions } from "../stages/node/drain-node";
+import type { KubeletWatch } from "../stages/node/kubelet-watch";
+import type { Operation } from "../stages/operation";
+import { around, pipeline, Result, step } from "./pipeline";
+
+/** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
+export function whileUnavailable(operation: Operation, run: () => Promise<void>): Promise<void> {
+    return operation.whileAway(run);
+}
+
+/** Cordons and drains the Node, within `drain.concurrency`. */
+export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch) => {
+    const conditions = new Result<DrainConditions>({ turn: held, watch });
+    const inTurn = (operation: Operation, run: () => Promise<void>): Promise<void> =>
+        operation.takingTurnToDrain((turn) => {
+            conditions.value = { turn, watch };
+            return run();
+        });
+    const evict = [step(drainNode, conditions), step(waitForDetach, conditions)];
+    return inputs.drain.enabled && around(inTurn, [cordonNode, around(uncordonOnFailure, evict)]);
+});
+
+async function uncordonOnFailure(operation: Operation, run: () => Promise<void>): Promise<void> {
+    try {
+        await run();
+    } catch (error) {
+        throw error instanceof MkeError ? await uncordonAfter(operation, error) : error;
+    }
+}
+
+/** The operation is aborted, so the Node becomes schedulable again if it works and the cordon is ours. */
+async function uncordonAfter(operation: Operation, error: MkeError): Promise<MkeError> {
+    const { nodeName, log } = operation;
+    try {
+        return withFate(error, `Node ${nodeName} ${await undoCordon(operation)}.`);
+    } catch (reason) {
+        log.line(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
+        return withFate(error, `Node ${nodeName} stays cordoned.`);
+    }
+}

@@ -1,0 +1,92 @@
+import { bothEnd } from "../basics/both-end";
+import { type Action, action } from "../stages/stage";
+
+/** A stage, a pipeline, or a plain function. Plain functions have no title, so use them only for checks and bookkeeping. */
+interface Step<On, Args extends readonly unknown[] = []> {
+    (operation: On, ...args: Args): unknown;
+    readonly titles?: Action<On, Args>["titles"];
+}
+
+/** Lists nest, and `condition && step` leaves a step out. */
+export type Steps<On> = Step<On> | false | undefined | readonly Steps<On>[];
+
+/**
+ * Defines an operation as the list of its steps. Calling the result executes the list; `titles` is the same list for `inspect`.
+ * `list` must have no side effects. It is evaluated when the pipeline is reached, so it can read the `Result` of an earlier step.
+ */
+export function pipeline<On, Args extends readonly unknown[] = []>(
+    list: (operation: On, ...args: Args) => Steps<NoInfer<On>>,
+): Action<On, Args> {
+    return action(
+        async (operation: On, ...args: Args) => execute(operation, list(operation, ...args)),
+        (operation, ...args) => titlesOf(operation, list(operation, ...args)),
+    );
+}
+
+async function execute<On>(operation: On, steps: Steps<On>): Promise<void> {
+    for (const next of flatten(steps)) await next(operation);
+}
+
+function titlesOf<On>(operation: On, steps: Steps<On>): string[] {
+    return flatten(steps).flatMap(({ titles }) => titles?.(operation) ?? []);
+}
+
+function flatten<On>(steps: Steps<On>): Step<On>[] {
+    if (steps === false || steps === undefined) return [];
+    return typeof steps === "function" ? [steps] : steps.flatMap(flatten);
+}
+
+/** Carries a value from one step to later ones. A dry run sees the initial value, which should describe the usual case. */
+export class Result<T> {
+    constructor(public value: T) {}
+
+    /** The step that produces the value. */
+    from<On, Args extends readonly unknown[]>(source: Action<On, Args, T>, ...args: Args): Action<On> {
+        return action(
+            async (operation: On) => {
+                this.value = await source(operation, ...args);
+            },
+            (operation) => source.titles(operation, ...args),
+        );
+    }
+}
+
+type OrResults<Args extends readonly unknown[]> = { [I in keyof Args]: Args[I] | Result<Args[I]> };
+
+/** A step with arguments. A `Result` is read when the step is reached. */
+export function step<On, Args extends readonly unknown[]>(run: Step<On, Args>, ...given: OrResults<Args>): Action<On> {
+    const valueOf = (one: unknown): unknown => (one instanceof Result ? one.value : one);
+    const args = (): Args => given.map(valueOf) as unknown as Args;
+    return action(
+        async (operation: On) => void (await run(operation, ...args())),
+        (operation) => run.titles?.(operation, ...args()) ?? [],
+    );
+}
+
+/** Runs steps inside a wrapper that holds a resource or handles their failure. */
+export function around<On>(
+    wrapper: (operation: On, run: () => Promise<void>) => Promise<void>,
+    steps: Steps<On>,
+): Action<On> {
+    return action(
+        (operation: On) => wrapper(operation, () => execute(operation, steps)),
+        (operation) => titlesOf(operation, steps),
+    );
+}
+
+/** Runs steps on another subject, usually the host of an operation. Skipped if there is none. */
+export function on<On>(subject: On | undefined, steps: Steps<NoInfer<On>>): Steps<unknown> {
+    if (subject === undefined) return [];
+    return action(
+        (_: unknown) => execute(subject, steps),
+        () => titlesOf(subject, steps),
+    );
+}
+
+/** Runs the branches concurrently, and waits for all of them even if one fails. */
+export function concurrently<On>(...branches: readonly Steps<On>[]): Action<On> {
+    return action(
+        (operation: On) => bothEnd(...branches.map((branch) => execute(operation, branch))),
+        (operation) => titlesOf(operation, branches),
+    );
+}

@@ -1,0 +1,39 @@
+import { shareAddress } from "../model/addresses";
+import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
+import { proveLock, shortenLock } from "../stages/prove-lock";
+import { ownMember, waitForKubelet } from "../stages/service/reinstall-service";
+import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
+import { seeServiceUp, waitForService } from "../stages/service/wait-for-service";
+import type { HostOperation } from "../stages/operation";
+import { pipeline, step } from "./pipeline";
+
+/** A controller restarts only while the other controllers are healthy. */
+export const checkOtherControllers = pipeline((operation: HostOperation) => {
+    if (operation.kind === "worker") return [];
+    const own = ownMember(operation);
+    return step(requireStableCluster, {
+        nodeNames: bystanders(operation),
+        memberIds: own === undefined ? [] : [own.id],
+    });
+});
+
+/** The node itself, and workers: a broken one is no reason to leave the controllers as they are. */
+function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
+    const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    const workers = nodes.filter(({ addresses }) => !shareAddress(addresses, peers));
+    return [nodeName, ...workers.map(({ name }) => name)];
+}
+
+/**
+ * A controller is awaited even if the engine has exited: with one or two controllers, a failed start leaves no API through which a
+ * later run could roll back. A worker's k0s responds even if its kubelet cannot start.
+ */
+export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
+    kind === "controller" ? seeServiceUp : [waitForService, waitForKubelet],
+);
+
+export const verifyRestarted = pipeline((operation: HostOperation) => {
+    if (operation.kind === "worker") return proveLock;
+    const own = ownMember(operation);
+    return [shortenLock, own && step(verifyEtcdCluster, own.id), waitForApi, step(verifyMembership, {})];
+});
