@@ -4,11 +4,10 @@ import { verdictOf } from "../decide/plans/plan-common";
 import { scenarioOf } from "../decide/state/scenario";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
-import { kindOf, type NodeInputs, type Role } from "../model/inputs";
+import { kindOf, type Role } from "../model/inputs";
 import type { Topic } from "../model/topics";
-import type { Foreseen } from "../operations/foresee";
+import type { DryRun } from "../operations/dry-run";
 import { type Owner, ownerIn } from "./report";
-import { stepsToAdd, stepsToEnd, stepsToMend, stepsToRebuild, stepsToRemove, type StepsOn } from "./steps";
 
 /** What an operation would do now: its steps, or why it would be refused. */
 export type Foresight =
@@ -69,11 +68,11 @@ export function unknownHost(described: Described, error: string): HostReport {
 }
 
 /** Puts facts and decisions into words. */
-export function hostReportOf(described: Described, inputs: NodeInputs, foreseen: Foreseen): HostReport {
-    const { situation, known } = foreseen;
+export function hostReportOf(described: Described, result: DryRun): HostReport {
+    const { situation, known } = result;
     const { host, nodeName } = situation;
     const drift = known?.repair?.drift ?? [];
-    const foresights = foresightsOf(foreseen, { inputs, mke: situation.cluster.mke });
+    const foresights = foresightsOf(result);
     const next = known?.owner === undefined ? foresights.create : foresights.update;
     return {
         ...described,
@@ -84,7 +83,7 @@ export function hostReportOf(described: Described, inputs: NodeInputs, foreseen:
             k0sVersion: host?.status.state === "answers" ? host.status.version : host?.binary?.version,
             machineId: host?.machineId,
         }),
-        ...matrixRow(described.role, foreseen),
+        ...matrixRow(described.role, result),
         drift: host === undefined ? [`the host is unreachable: ${situation.unreachable ?? ""}`] : drift,
         ...foresights,
     };
@@ -97,7 +96,7 @@ function stateAfter(next: Foresight, drift: readonly string[]): HostState {
 }
 
 /** Where the host is in the table, whatever comes of it. */
-function matrixRow(role: Role, { situation }: Foreseen): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
+function matrixRow(role: Role, { situation }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
     const { host, cluster, nodeName } = situation;
     if (host === undefined) return {};
     const seen = scenarioOf(host, cluster, nodeName);
@@ -110,30 +109,27 @@ function matrixRow(role: Role, { situation }: Foreseen): Pick<HostReport, "scena
     };
 }
 
-function foresightsOf(
-    { create, known }: Foreseen,
-    on: StepsOn,
-): Required<Pick<HostReport, "create" | "update" | "delete">> {
-    const adding = (plan: Exclude<Foreseen["create"], Refusal>): Foresight => ({
+function foresightsOf({ create, known, stepsOf }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
+    const adding = (plan: Exclude<DryRun["create"], Refusal>): Foresight => ({
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
-        steps: stepsToAdd(plan, on),
+        steps: stepsOf(plan),
         notes: plan.notes,
     });
     return {
         create: isRefusal(create) ? refusal(create) : adding(create),
-        update: known === undefined ? NO_NODE : updating(known.update, adding, on),
-        delete: known === undefined ? NO_NODE : removing(known.remove, on),
+        update: known === undefined ? NO_NODE : updating(known.update, adding, stepsOf),
+        delete: known === undefined ? NO_NODE : removing(known.remove, stepsOf),
     };
 }
 
 const NO_NODE: Foresight = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
-type Known = NonNullable<Foreseen["known"]>;
+type Known = NonNullable<DryRun["known"]>;
 
 function updating(
     plan: Known["update"],
-    adding: (plan: Exclude<Foreseen["create"], Refusal>) => Foresight,
-    on: StepsOn,
+    adding: (plan: Exclude<DryRun["create"], Refusal>) => Foresight,
+    stepsOf: DryRun["stepsOf"],
 ): Foresight {
     switch (plan.kind) {
         case "refuse":
@@ -141,21 +137,21 @@ function updating(
         case "add":
             return adding(plan);
         case "finish":
-            return { does: "finish", steps: ["marking the node"], notes: ["completes an interrupted join"] };
+            return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
-            return { does: "rebuild", steps: stepsToRebuild(plan.removal, on), notes: plan.removal.notes };
+            return { does: "rebuild", steps: stepsOf(plan), notes: plan.removal.notes };
         case "repair": {
             const { action, lostServer } = plan.repair;
             if (lostServer !== undefined) {
                 const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
-                return { does: "start", steps: ["redirecting the kubelet", ...stepsToMend("start", on)], notes };
+                return { does: "start", steps: stepsOf(plan), notes };
             }
-            return { does: action, steps: action === "nothing" ? [] : stepsToMend(action, on), notes: [] };
+            return { does: action, steps: action === "nothing" ? [] : stepsOf(plan), notes: [] };
         }
     }
 }
 
-function removing(plan: Known["remove"], on: StepsOn): Foresight {
+function removing(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): Foresight {
     switch (plan.kind) {
         case "refuse":
             return refusal(plan);
@@ -164,11 +160,11 @@ function removing(plan: Known["remove"], on: StepsOn): Foresight {
         case "end-cluster":
             return {
                 does: "end-cluster",
-                steps: stepsToEnd(on),
+                steps: stepsOf(plan),
                 notes: ["this is the last controller: deleting it destroys the cluster"],
             };
         case "remove":
-            return { does: "remove", steps: stepsToRemove(plan, on), notes: plan.notes };
+            return { does: "remove", steps: stepsOf(plan), notes: plan.notes };
     }
 }
 

@@ -6,7 +6,7 @@ import { completeInputs } from "../inputs/check";
 import { clusterInputs } from "../inputs/functions";
 import type { Bag } from "../model/bag";
 import type { NodeInputs } from "../model/inputs";
-import { foresee } from "../operations/foresee";
+import { dryRun } from "../operations/dry-run";
 import { Run } from "../run/run";
 import { type FoundOutputs, inputsOf } from "../state/outputs";
 import { lookAtCluster } from "./cluster";
@@ -71,7 +71,7 @@ async function lookAtHost(run: Run, { name, inputs, state }: Subject, timeout: n
     const described = { name, host, role };
     try {
         const patient = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
-        return allPrintable(hostReportOf(described, inputs, await foresee(run, patient, state)));
+        return allPrintable(hostReportOf(described, await dryRun(run, patient, state)));
     } catch (error) {
         return unknownHost(described, messageOf(error));
     }

@@ -1,20 +1,14 @@
 import type { HostView } from "../adapters/host";
 import { openHost } from "../adapters/ssh/pool";
-import type { AddPlan, RestOfJoin } from "../decide/plans/plan";
+import type { AddPlan } from "../decide/plans/plan";
 import type { Refusal } from "../decide/plans/refusal";
 import { resourceId } from "../decide/host/names";
 import { unknownTokenWarning } from "../decide/state/unknown-token";
 import { defined } from "../basics/defined";
 import { RefusedError } from "../basics/errors";
-import type { EtcdMemberObject } from "../model/cluster";
 import type { KnownSettings, Origin } from "../model/host";
-import { addController, continueController } from "../pipelines/add-controller";
-import { addWorker, continueWorker } from "../pipelines/add-worker";
 import type { HostOperation } from "../stages/operation";
-import { correctSettings } from "../pipelines/reinstall-node";
-import { mendNode } from "../pipelines/mend-node";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
-import { dropFiles, putFiles } from "../stages/files/program-files";
 import { undoJoin } from "../pipelines/undo-join";
 import type { FoundOutputs } from "../state/outputs";
 import { lookAgain, type Looking, type Work } from "./attempt";
@@ -28,6 +22,7 @@ import { shareAddress } from "../model/addresses";
 import type { Run } from "../run/run";
 import { recordResource } from "../stages/membership/record-resource";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
+import { addNode } from "../pipelines/add-node";
 
 /** What an add is about, from the program and from state. */
 export interface Addition {
@@ -114,45 +109,8 @@ export function idOf({ cluster, nodeName }: HostOperation): string {
     return resourceId(cluster.helperFacts.clusterId, nodeName);
 }
 
-async function carryOut(
-    operation: HostOperation,
-    run: Run,
-    { steps, verdict, resumes }: AddPlan,
-    given?: KnownSettings,
-): Promise<void> {
-    // The program may say something else by now than what the join began with.
-    if (resumes !== undefined && steps.kind !== "join") await bringFiles(operation);
-    switch (steps.kind) {
-        case "join":
-            await join(operation, run, steps.cleanStaleObject ? verdict?.object : undefined);
-            break;
-        case "continue-worker":
-        case "continue-controller":
-            if (given !== undefined) await correctSettings(operation, given);
-            await continueJoin(operation, steps);
-            break;
-        case "adopt":
-        case "wait-ready":
-        case "restart":
-            await mendNode(operation, steps.kind);
-            break;
-    }
-}
-
-async function bringFiles(operation: HostOperation): Promise<void> {
-    await putFiles(operation);
-    await dropFiles(operation, {});
-}
-
-/** `stale`: as for a controller's join. */
-async function join(operation: HostOperation, run: Run, stale: EtcdMemberObject | undefined): Promise<void> {
-    if (operation.kind === "worker") await addWorker(operation);
-    else await addController(operation, controllers(operation, run), stale);
-}
-
-async function continueJoin(operation: HostOperation, rest: RestOfJoin): Promise<void> {
-    if (rest.kind === "continue-worker") await continueWorker(operation);
-    else await continueController(operation, rest.own);
+function carryOut(operation: HostOperation, run: Run, plan: AddPlan, given?: KnownSettings): Promise<void> {
+    return addNode(operation, plan, operation.kind === "controller" ? controllers(operation, run) : [], given);
 }
 
 /** Every controller the program can log in to; each tries its way to the new node (safety.md 16). */

@@ -9,7 +9,7 @@ import type { OperationRecord } from "../model/host";
 import { kindOf } from "../model/inputs";
 import { quietSince, untilEnded } from "../run/beside";
 import { resourceName } from "../state/outputs";
-import { startAlone } from "./lone-controller";
+import { decideAlone, type LonePlan } from "./lone-controller";
 import { look, type OwnHelper, type Remembered, type Situation } from "./look";
 import { type Again, type End, untilDone } from "./patience";
 import { refusedBy } from "./refused";
@@ -56,6 +56,8 @@ export interface Looking<P extends Plan> {
 /** An operation: what it decides on a look, and how it acts on that. */
 export interface Work<P extends Plan, T> extends Looking<P | Nothing<T> | Refusal> {
     readonly act: (decided: Decided<P>, way: Way) => Promise<T | Rest<T>>;
+    /** Replaces `act` if the only controller cannot start and the program allows giving the cluster up. Default: fail. */
+    readonly abandon?: (refusal: MkeError) => Promise<T>;
     /** What it locks, by the first look; default the node and its machine. */
     readonly locks?: (situation: Situation, session: Session) => Locked;
     /** Names of the nodes that this run changes first; default none. */
@@ -79,7 +81,13 @@ type Plan = Passing & { readonly kind: string };
  */
 export function attempt<P extends Plan, T>(node: Node, work: Work<P, T>): Promise<T> {
     return untilDone(askerOf(node), "change", (itself) =>
-        onTheWay(node, "change", itself, (session) => whileListed(session, work, () => twoLooks(node, session, work))),
+        onTheWay(
+            node,
+            "change",
+            itself,
+            (session) => whileListed(session, work, () => twoLooks(node, session, work)),
+            work.abandon,
+        ),
     );
 }
 
@@ -97,10 +105,15 @@ async function onTheWay<T>(
     purpose: Purpose,
     itself: readonly string[],
     action: (session: Session) => Promise<End<T>>,
+    abandon?: Work<never, T>["abandon"],
 ): Promise<End<T>> {
     await requireEngine("looking for the cluster");
     const session = await opened(node, purpose, itself);
     if ("again" in session) return session;
+    if ("kind" in session) {
+        if (session.kind === "refuse" || abandon === undefined) throw session.error;
+        return { done: await abandon(session.error) };
+    }
     try {
         return await action(session);
     } catch (error) {
@@ -112,7 +125,11 @@ async function onTheWay<T>(
     }
 }
 
-async function opened(node: Node, purpose: Purpose, itself: readonly string[]): Promise<Session | Again> {
+async function opened(
+    node: Node,
+    purpose: Purpose,
+    itself: readonly string[],
+): Promise<Session | Again | Exclude<LonePlan, { kind: "start" }>> {
     try {
         return await openSession(node, itself, purpose, { isAhead: purpose === "read" });
     } catch (error) {
@@ -126,7 +143,8 @@ async function opened(node: Node, purpose: Purpose, itself: readonly string[]): 
         }
         const { token } = node.state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || token === undefined) throw error;
-        return { again: "started-alone", error, first: () => startAlone(node, { ...node.state, token }, error) };
+        const plan = await decideAlone(node, { ...node.state, token }, error);
+        return plan.kind === "start" ? { again: "started-alone", error, first: plan.run } : plan;
     }
 }
 

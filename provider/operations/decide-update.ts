@@ -1,28 +1,43 @@
 import { defined } from "../basics/defined";
-import { refuseBesideK0sctl } from "../decide/plans/others-at-work";
 import { LOOK_AGAIN_FOR_LIFE } from "../decide/state/alive";
 import type { RemovePlan } from "../decide/plans/plan";
 import { isRefusal, refuse, type Refusal, unchanged } from "../decide/plans/refusal";
 import type { Repair } from "../decide/plans/repair";
 import { firstLine } from "../basics/text";
 import type { HostFacts } from "../model/host";
-import { decideRebuild, decideRepair, hasBegun, type Knowledge } from "./decide";
+import { decideRebuild, decideRepair, hasBegun, type Knowledge, guarded } from "./decide";
 import type { Situation } from "./look";
 import type { Session } from "./session";
 import { removeUnreachableCommand } from "../model/intent";
+import type { NodeOutputs } from "../state/outputs";
+import type { NodeUpdate } from "../pipelines/update-node";
+import { changesOf } from "./changes";
 
 /** How an update brings a node in line: an add of ours that did not end is finished, what drifted is repaired or rebuilt. */
 export type UpdatePlan = Pick<Repair, "drift" | "lookAgain" | "lookAgainFor"> &
     (
         | { readonly kind: "finish" }
-        | { readonly kind: "repair"; readonly repair: Repair; readonly host: HostFacts }
+        | (NodeUpdate & { readonly kind: "repair"; readonly host: HostFacts })
         | { readonly kind: "rebuild"; readonly removal: RemovePlan }
     );
 
-export function decideUpdate(session: Session, situation: Situation, knowledge: Knowledge): UpdatePlan | Refusal {
+/** `olds`: the stored outputs; without them, the inputs count as unchanged. */
+export function decideUpdate(
+    session: Session,
+    situation: Situation,
+    knowledge: Knowledge,
+    olds?: NodeOutputs,
+): UpdatePlan | Refusal {
+    return guarded(session, situation, knowledge, () => planUpdate(session, situation, knowledge, olds));
+}
+
+function planUpdate(
+    session: Session,
+    situation: Situation,
+    knowledge: Knowledge,
+    olds: NodeOutputs | undefined,
+): UpdatePlan | Refusal {
     const { host, unreachable } = situation;
-    const busy = refuseBesideK0sctl(host);
-    if (busy !== undefined) return busy;
     const begun = hasBegun(session, situation, knowledge);
     if (situation.otherHostKey) return otherHostKey(session, situation, begun);
     const repair = decideRepair(session, situation, knowledge);
@@ -49,7 +64,7 @@ export function decideUpdate(session: Session, situation: Situation, knowledge: 
             return { kind: "rebuild", removal, drift, ...patience };
         }
         default:
-            return { kind: "repair", repair, host, drift, ...patience };
+            return { kind: "repair", repair, changes: changesOf(session.inputs, host, olds), host, drift, ...patience };
     }
 }
 

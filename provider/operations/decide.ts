@@ -13,7 +13,6 @@ import { nodeNameOf, peerAddressOf } from "../decide/host/names";
 import { twinRefusal } from "../decide/host/collisions";
 import { planEndOfCluster } from "../decide/plans/last-controller";
 import { hasBegunBefore } from "../decide/plans/plan-common";
-import { refuseBesideK0sctl } from "../decide/plans/others-at-work";
 import { preflightFor, preflightProblems } from "../decide/host/preflight";
 import { planRebuild } from "../decide/plans/rebuild";
 import { isRefusal, NOT_BEGUN_ADVICE, refuse, type Refusal } from "../decide/plans/refusal";
@@ -27,6 +26,7 @@ import type { Situation } from "./look";
 import type { Session } from "./session";
 import type { NodeOutputs } from "../state/outputs";
 import { apiAccessOf, externalHostOf } from "../adapters/k0s/api-address";
+import { checkGuards } from "../decide/plans/guards";
 
 export interface Knowledge {
     readonly state: KnownNode;
@@ -63,7 +63,7 @@ function unreachable(situation: Situation): Refusal {
 export type AddOnHost = AddPlan & { readonly host: HostFacts };
 
 export function decideAdd(session: Session, situation: Situation, knowledge: Knowledge): AddOnHost | Refusal {
-    return afterEarlierRun(session, situation, knowledge, additionOn(session, situation, knowledge));
+    return guarded(session, situation, knowledge, additionOn);
 }
 
 /** An earlier run of ours began something on this node and did not end. */
@@ -71,12 +71,14 @@ export function hasBegun({ inputs }: Session, { host, peerAddress }: Situation, 
     return hasBegunBefore({ host, peerAddress, inputs, state, ...defined({ record }) });
 }
 
-function afterEarlierRun<P extends { readonly kind: string }>(
+/** Every decision passes the guards first. A refusal also notes whether an interrupted run had changed the node. */
+export function guarded<P extends { readonly kind: string }>(
     session: Session,
     situation: Situation,
     knowledge: Knowledge,
-    plan: P | Refusal,
+    decide: (session: Session, situation: Situation, knowledge: Knowledge) => P | Refusal,
 ): P | Refusal {
+    const plan = checkGuards(situation) ?? decide(session, situation, knowledge);
     return isRefusal(plan) && hasBegun(session, situation, knowledge) ? { ...plan, begun: true } : plan;
 }
 
@@ -84,17 +86,30 @@ function additionOn(session: Session, situation: Situation, knowledge: Knowledge
     const { host } = situation;
     if (host === undefined) return unreachable(situation);
     const { isNew } = knowledge;
-    const plan =
-        refuseBesideK0sctl(host) ?? planAdd({ ...shared(session, situation, knowledge), host, ...defined({ isNew }) });
+    const plan = planAdd({ ...shared(session, situation, knowledge), host, ...defined({ isNew }) });
     if (isRefusal(plan)) return plan;
     const twin = plan.steps.kind === "join" ? session.run.claimMachine(host) : undefined;
     return twin === undefined ? { ...plan, host } : { ...twinRefusal(twin), lookAgain: false };
 }
 
 export function decideRemove(session: Session, situation: Situation, knowledge: Knowledge): RemovalDecision {
-    const busy = refuseBesideK0sctl(situation.host);
-    const plan = busy ?? orKeepHelper(session, planRemove(removalSituation(session, situation, knowledge)));
-    return afterEarlierRun(session, situation, knowledge, plan);
+    return guarded(session, situation, knowledge, () =>
+        orKeepHelper(session, planRemove(removalSituation(session, situation, knowledge))),
+    );
+}
+
+/** The last controller has no other controller to leave through; deleting it destroys the cluster (safety.md 24). */
+export function decideDelete(
+    session: Session,
+    situation: Situation,
+    knowledge: Knowledge,
+): RemovalDecision | EndOfCluster {
+    if (!isLastController(session)) return decideRemove(session, situation, knowledge);
+    return guarded(session, situation, { state: knowledge.state }, decideEnd);
+}
+
+export function isLastController({ alone, inputs }: Session): boolean {
+    return alone && kindOf(inputs.role) === "controller";
 }
 
 function shared(
@@ -147,14 +162,8 @@ export interface EndOfCluster {
 }
 
 /** Refused while other Nodes exist; those that this very run removes are waited for. */
-export function decideEnd(
-    session: Session,
-    situation: Situation,
-    knowledge: Knowledge,
-): EndOfCluster | LeaveAlone | Refusal {
-    const plan =
-        refuseBesideK0sctl(situation.host) ??
-        planEndOfCluster(removalSituation(session, situation, knowledge), session.inputs);
+function decideEnd(session: Session, situation: Situation, knowledge: Knowledge): EndOfCluster | LeaveAlone | Refusal {
+    const plan = planEndOfCluster(removalSituation(session, situation, knowledge), session.inputs);
     if (plan.kind !== "end-cluster") return plan;
     if (plan.otherNodes.length === 0) return { kind: "end-cluster", lookAgain: false };
     return {
@@ -194,14 +203,12 @@ export function decideRepair(
 
 /** How to take out what is left of a node whose host joins again in the same update, or why not (safety.md 12). */
 export function decideRebuild(session: Session, situation: Situation, knowledge: Knowledge): RemovalDecision {
-    return afterEarlierRun(session, situation, knowledge, rebuildingOn(session, situation, knowledge));
+    return guarded(session, situation, knowledge, rebuildingOn);
 }
 
 function rebuildingOn(session: Session, situation: Situation, knowledge: Knowledge): RemovalDecision {
     const { host } = situation;
     if (host === undefined) return unreachable(situation);
-    const busy = refuseBesideK0sctl(host);
-    if (busy !== undefined) return busy;
     const unfit = unfitToReturn(session, situation, host);
     if (unfit !== undefined) return unfit;
     const removal = removalSituation(session, situation, knowledge);

@@ -12,8 +12,7 @@ import { newProgress } from "../stages/operation";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { removedAfterEnd, resetAlone } from "./after-end";
 import { attempt, type Nothing, type Work } from "./attempt";
-import { decideEnd, decideRemove, type EndOfCluster, knowledgeOf } from "./decide";
-import { mayResetAlone } from "./lone-controller";
+import { type EndOfCluster, knowledgeOf, decideDelete, isLastController } from "./decide";
 import type { Situation } from "./look";
 import type { Node, Session } from "./session";
 import { notReset, takeOut } from "./take-out";
@@ -54,29 +53,27 @@ async function removeNode(node: Node, outs: NodeOutputs, itself: Removal): Promi
     } catch (error) {
         if (!cluster.wasReached && error instanceof ConnectionError && error.retryable)
             throw withStateDeleteAdvice(error, outs);
-        if (!mayResetAlone(node.inputs, error)) throw error;
-        await resetAlone(node, outs, error);
+        throw error;
     }
 }
 
 /** The last controller has no survivor to help: it is asked itself, and its cluster ends with it (safety.md 24). */
 function removing(node: Node, outs: NodeOutputs, itself: Removal): Work<RemovePlan | EndOfCluster, void> {
     const isController = itself.kind === "controller";
-    const isLast = ({ alone }: Session): boolean => alone && isController;
     const { beside } = node.run;
     return {
         remembered: { ...outs, leaves: true },
         others: (session) => {
-            if (isLast(session)) return beside.endBeforeLast(itself);
+            if (isLastController(session)) return beside.endBeforeLast(itself);
             return isController ? [...beside.endBefore(itself), ...beside.unblocking(itself)] : [];
         },
         decide: (session, { situation, record }) => {
-            if (isLast(session)) return orNothing(session, decideEnd(session, situation, knowledgeOf(outs)));
             itself.blockedBy = blockersOf(outs, situation);
-            const plan = decideRemove(session, situation, knowledgeOf(outs, record));
+            const plan = decideDelete(session, situation, knowledgeOf(outs, record));
             const mayPass = isRefusal(plan) && plan.topic === "quorum" && beside.unblocking(itself).length > 0;
             return mayPass ? { ...plan, passesWithOthers: true } : orNothing(session, plan);
         },
+        abandon: (refusal) => resetAlone(node, outs, refusal),
         act: async ({ situation, plan }, way) => {
             if (plan.kind === "end-cluster") return end(node, outs, situation, way);
             await takeOut(node, outs, { situation, plan }, way);

@@ -11,28 +11,32 @@ import { stage, type Staged } from "../stages/stage";
 import { COMMAND_SECONDS } from "../stages/timing";
 import { logOf, type Node, openSession, openTarget, probeTarget } from "./session";
 
-/**
- * Starts the k0s of the only controller there is, which cannot be asked, if that is proven to be safe, and waits until it can be.
- * There is no lock to take: it would be in the cluster that is down.
- */
-export async function startAlone(node: Node, known: KnownController, error: LoneControllerError): Promise<undefined> {
+/** What to do about the only controller while its API is down. `abandon`: it cannot start, and the program allows giving it up. */
+export type LonePlan =
+    | { readonly kind: "start"; readonly run: () => Promise<undefined> }
+    | { readonly kind: "abandon" | "refuse"; readonly error: RefusedError };
+
+/** k0s is started only if that is proven safe. No lock is taken, because the lock lives in the cluster that is down. */
+export async function decideAlone(node: Node, known: KnownController, error: LoneControllerError): Promise<LonePlan> {
     const { inputs } = node;
     const log = logOf(inputs);
     const target = openTarget(node);
     const host = await probeTarget(target, node);
     const plan = planLoneStart(host, known);
     if (isRefusal(plan)) {
-        throw new RefusedError({
+        const refusal = new RefusedError({
             ...error.details,
             what: `${error.details.what}; it is not started: ${plan.what}`,
             advice: plan.advice ?? error.details.advice,
             ...defined({ topic: plan.topic }),
         });
+        return { kind: mayResetAlone(inputs, refusal) ? "abandon" : "refuse", error: refusal };
     }
-    if (plan.kind === "start") {
-        await startWithoutLock({ inputs, log }, target.onMachine(machineOf(host)));
-    }
-    await waitUntilUsable({ inputs, log }, node);
+    const run = async (): Promise<undefined> => {
+        if (plan.kind === "start") await startWithoutLock({ inputs, log }, target.onMachine(machineOf(host)));
+        await waitUntilUsable({ inputs, log }, node);
+    };
+    return { kind: "start", run };
 }
 
 const startWithoutLock = stage(

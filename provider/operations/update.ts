@@ -15,12 +15,13 @@ import { foundHalfMade, foundIn, keyToKnow } from "./found";
 import { mayResetAlone } from "./lone-controller";
 import type { Situation } from "./look";
 import { nameAgain, rebuildNode } from "./rebuild";
-import { repair, settingsBefore } from "./repair";
+import { repair } from "./repair";
 import { logOf, type Node, type Session } from "./session";
 import { type Locked, onHost, operationOf } from "./under-lock";
 import { recordResource } from "../stages/membership/record-resource";
 import { foundDown, type StoreOnly, storeWhileDown } from "./store-while-down";
 import { addAsSuccessor } from "./succession";
+import { settingsBefore } from "./changes";
 
 /**
  * Brings a node to what the program says: finishes an add that did not reach its end, repairs what drifted, and applies
@@ -90,7 +91,8 @@ function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<U
         locks: (situation, session) => lockedFor(session, olds, situation),
         moves: ({ kind }) => kind === "rebuild" || kind === "refuse",
         decide: (session, { situation, record }) =>
-            storeWhileDown(session, situation, olds) ?? decideUpdate(session, situation, knowledgeOf(olds, record)),
+            storeWhileDown(session, situation, olds) ??
+            decideUpdate(session, situation, knowledgeOf(olds, record), olds),
         act: async ({ situation, plan }, way) => {
             switch (plan.kind) {
                 case "store":
@@ -106,7 +108,7 @@ function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<U
                     return rebuildNode(adding, olds, { situation, plan }, way);
                 case "repair": {
                     const operation = onHost(operationOf(node, way, situation, olds), way.session, plan.host);
-                    const found = await repair(node, operation, plan.repair, olds);
+                    const found = await repair(node, operation, plan);
                     await recordResource(operation, found.memberId, lifecycle);
                     return found;
                 }

@@ -1,26 +1,18 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, describe, it } from "mocha";
 import { completeInputs } from "../../provider/inputs/check";
 import { kindOf } from "../../provider/model/inputs";
 import { type HostReport, hostReportOf } from "../../provider/inspect/host-report";
-import { foresee } from "../../provider/operations/foresee";
+import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
 import { stagesOf, World } from "../world/support/interruption";
-import { root } from "../world/support/root";
 
-/** They run always and do something on some hosts only. */
-const MINOR: ReadonlySet<string> = new Set([
-    ...["labelling for SELinux", "labelling what k0s unpacked", "giving files their owners", "un-cordoning"],
-    ...["installing etcd maintenance", "removing etcd maintenance", "moving etcd leadership", "noting the removal"],
-    "deleting the controller's lease",
-]);
+const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"], afterRemove: ["true"] };
 /** At the same time as others. */
 const BESIDE = "deleting the EtcdMember";
 
-describe("the steps that are foreseen", function () {
+describe("the steps of a dry run", function () {
     this.timeout("10m");
     let world: World;
 
@@ -28,10 +20,10 @@ describe("the steps that are foreseen", function () {
     after(() => world.close());
 
     async function reportOn(name: string, outs?: NodeOutputs): Promise<HostReport> {
-        const checked = await world.checked(name);
+        const checked = await world.checked(name, { hooks: HOOKS });
         const inputs = outs === undefined ? completeInputs(kindOf(checked["role"]), checked) : inputsOf(outs);
         const described = { name, host: inputs.host, role: inputs.role };
-        return hostReportOf(described, inputs, await foresee(new Run(), inputs, outs));
+        return hostReportOf(described, await dryRun(new Run(), inputs, outs));
     }
 
     for (const name of ["w1", "c3"]) {
@@ -39,39 +31,34 @@ describe("the steps that are foreseen", function () {
             let made = { id: "", outs: {} };
             const { create, state } = await reportOn(name);
             assert.equal(state, "drift");
-            assertForeseen(create, await stagesOf(async () => (made = await world.create(name))));
+            assertListed(create, await stagesOf(async () => (made = await world.create(name, { hooks: HOOKS }))));
             await world.rest();
 
             const there = await reportOn(name, made.outs as NodeOutputs);
             assert.deepEqual([there.state, there.drift, there.update], ["as-described", [], NOTHING]);
             const removed = await stagesOf(async () => World.kindOf(name).delete(made.id, made.outs));
-            assertForeseen(there.delete, removed);
+            assertListed(there.delete, removed);
+            assert.ok(removed.includes("running afterRemove"));
         });
     }
 
-    it("have names that docs/sequences.md explains", () => {
-        const names = (file: string): string[] => {
-            const text = readFileSync(join(root, "provider", "inspect", file), "utf8");
-            return [...text.matchAll(/"(?<name>[a-z-]+ing [^"]+|pre-flight|[a-z-]+ backup)"/g)].map(
-                ({ groups }) => groups?.["name"] ?? "",
-            );
-        };
-        const page = readFileSync(join(root, "docs", "sequences.md"), "utf8");
-        const all = [...names("steps.ts"), ...names("host-report.ts")];
-        assert.ok(all.length > 30);
-        assert.deepEqual(
-            all.filter((name) => !new RegExp(`^\\| ${name} +\\|`, "m").test(page)),
-            [],
-        );
+    it("are those that run when a stopped node is repaired and a wiped one is rebuilt", async () => {
+        const made = await world.create("w1");
+        for (const damage of ["stopService", "wipe"] as const) {
+            world.sim.find("w1")[damage]();
+            await world.rest();
+            const outs = await world.refresh("w1", made);
+            const { update } = await reportOn("w1", outs as unknown as NodeOutputs);
+            assertListed(update, await stagesOf(() => world.update("w1", made.id, outs)));
+        }
     });
 });
 
 const NOTHING = { does: "nothing", steps: [], notes: [] };
 
-function assertForeseen(foreseen: HostReport["create"], ran: readonly string[]): void {
-    assert.ok(foreseen !== undefined && "steps" in foreseen, JSON.stringify(foreseen));
-    const told = ran.filter((stage) => !MINOR.has(stage));
+function assertListed(result: HostReport["create"], ran: readonly string[]): void {
+    assert.ok(result !== undefined && "steps" in result, JSON.stringify(result));
     const inOrder = (stages: readonly string[]): string[] => stages.filter((stage) => stage !== BESIDE);
-    assert.deepEqual(inOrder(foreseen.steps), inOrder(told));
-    assert.equal(foreseen.steps.includes(BESIDE), told.includes(BESIDE));
+    assert.deepEqual(inOrder(result.steps), inOrder(ran));
+    assert.equal(result.steps.includes(BESIDE), ran.includes(BESIDE));
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { deregisterFromMke, registerWithMke } from "../../provider/pipelines/mke";
 import { foreseeRegistration } from "../../provider/stages/mke/update-mke-config";
-import { mendNode } from "../../provider/pipelines/mend-node";
+import { reconcileNode } from "../../provider/pipelines/reconcile-node";
 import { removeWorker } from "../../provider/pipelines/remove-worker";
 import { cluster, controllerHost, marker, memberId, node, record } from "../decide/build";
 import { only } from "../world/support/fake-calls";
@@ -74,7 +74,7 @@ describe("MKE's side of an add and a removal", () => {
             [marker("c3", "controller"), false],
         ] as const) {
             const world = withMke(scene({ ...mkeCluster(), hostFacts: controllerHost("c3", { marker: found }) }));
-            await mendNode(world.operation, "adopt");
+            await reconcileNode(world.operation, "adopt");
             assert.equal(stagesOf(world).includes("redistributing workloads"), restarts);
         }
     });

@@ -1,12 +1,13 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
-import { type Versions, versionConflicts } from "../host/component-versions";
+import type { Versions } from "../host/component-versions";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
 import type { AddPlan, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
+import { checkGuards } from "./guards";
 
 /** What the first stages of an operation compare, found by one look. */
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "mkeConfig"> {
@@ -37,8 +38,7 @@ export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusa
 
 /** Nothing else starts while versions move, repairs included. */
 export function refuseVersions(checked: Checked, installs?: Versions["installs"]): Refusal | undefined {
-    const conflicts = versionConflicts({ ...checked, ...defined({ installs }) });
-    return conflicts.length === 0 ? undefined : refuse(conflicts.join("; "), [], "version-mismatch");
+    return checkGuards({ versions: { ...checked, ...defined({ installs }) } });
 }
 
 function refuseUnstable({ cluster, inputs }: Checked, exempt: Exempt): Refusal | undefined {

@@ -7,9 +7,9 @@ import { type KnownController, planLoneStart } from "./lone-controller";
 import { checkClaim } from "./plan-claim";
 import type { LeaveAlone, RemovalSituation } from "./plan-types";
 import { END_OR_ADD } from "./quorum";
-import { refuseBesideK0sctl } from "./others-at-work";
 import { type Refusal, refuse } from "./refusal";
 import { isHealthy, nodeOf } from "../state/scenario";
+import { checkGuards } from "./guards";
 
 export type LastRemoval =
     LeaveAlone | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
@@ -72,7 +72,7 @@ export function planAfterEnd(
     if (!ours) return { kind: "leave-alone", why, lookAgain: false };
     const unsafe =
         refuseOtherCluster(host, { caFingerprint }) ??
-        refuseBesideK0sctl(host) ??
+        checkGuards({ host }) ??
         refuseOtherDirectories({ role, host }) ??
         refuseUnconfirmedKubeletRoot(host);
     return unsafe ?? { kind: "reset" };

@@ -2,8 +2,8 @@ import { memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
-import { refuseBesideK0sctl } from "./others-at-work";
 import { type Refusal, refuse } from "./refusal";
+import { checkGuards } from "./guards";
 
 /** What state knows of the controller and its cluster. */
 export interface KnownController {
@@ -23,7 +23,7 @@ export type LoneStart = { readonly kind: "start" | "wait" };
  * its database is that of the member in state.
  */
 export function planLoneStart(host: HostFacts, known: KnownController): LoneStart | Refusal {
-    const busy = refuseBesideK0sctl(host);
+    const busy = checkGuards({ host });
     if (busy !== undefined) return busy;
     const isActive = host.units.controller?.active === "active";
     const why = whyNotStarted(host, known);

@@ -1,10 +1,9 @@
-import type { PlanObject } from "../../model/mke";
-import { unfinishedPlans, versionConflicts } from "../../decide/host/component-versions";
 import { unchanged } from "../../decide/plans/refusal";
 import { RefusedError } from "../../basics/errors";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { checkGuards } from "../../decide/plans/guards";
 
 /** Before a host receives k0s; says which version it will be. */
 export const checkVersionsToInstall = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
@@ -32,29 +31,20 @@ async function compareVersions(operation: Operation, installs: boolean): Promise
         cluster.kube.mke.plans(),
         clusterFacts.mke ? cluster.kube.mke.config() : undefined,
     ]);
-    const conflicts = versionConflicts({
+    const versions = {
         cluster: clusterFacts,
         nodeName,
         plans,
         mkeConfig,
         ...(installs && { installs: { kind, version } }),
-    });
-    if (conflicts.length === 0) return installs ? version : "alike";
+    };
+    const refusal = checkGuards({ versions });
+    if (refusal === undefined) return installs ? version : "alike";
     throw new RefusedError({
         stage: "comparing versions",
         host: inputs.host,
-        what: conflicts.join("; "),
-        advice: `${unchanged(operation.begunBefore)} ${adviceFor(unfinishedPlans(plans))}`,
-        topic: "version-mismatch",
+        what: refusal.what,
+        advice: `${unchanged(operation.begunBefore)} ${refusal.advice ?? ""}`,
+        topic: refusal.topic,
     });
-}
-
-/** A stopped k0s never takes its step of a plan, and while the plan waits for it nothing here starts it. */
-function adviceFor(plans: readonly PlanObject[]): string {
-    const [plan] = plans;
-    if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";
-    return (
-        "Wait until the plan has ended, and run again. A k0s that is stopped may be what keeps it unfinished: start it by hand on its " +
-        `host; or end the plan on a controller: \`k0s kubectl delete plan ${plan.name}\`.`
-    );
 }

@@ -13,7 +13,7 @@ import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 
 /** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
-export const mendNode = pipeline((operation: HostOperation, action: Mending) => [
+export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
     action === "start" && [startService, waitForService],
     action === "restart" && [restartForNode, waitForService],
     action !== "adopt" && waitForNode,
@@ -24,7 +24,7 @@ export const mendNode = pipeline((operation: HostOperation, action: Mending) => 
 
 /** Applies one row of the repair table. A healthy node is only marked again. */
 export const repairNode = pipeline((_: HostOperation, { action, uncordon }: Repair) => [
-    step(mendNode, isMending(action) ? action : "adopt"),
+    step(reconcileNode, isMending(action) ? action : "adopt"),
     uncordon && uncordonNode,
 ]);
 

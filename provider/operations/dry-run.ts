@@ -15,26 +15,28 @@ import { observe } from "./attempt";
 import {
     type AddOnHost,
     decideAdd,
-    decideEnd,
-    decideRemove,
     decideRepair,
     type EndOfCluster,
     type Knowledge,
     knowledgeOf,
+    decideDelete,
 } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
 import { glance, type Situation } from "./look";
 import type { Node, Session } from "./session";
 import { settled } from "./settled";
 import { withResolvedServers } from "./worker-servers";
+import { type Plan, type PlanContext, plannedSteps } from "./planned-steps";
 
 /** What create, update and delete would decide on a host now. */
-export interface Foreseen {
+export interface DryRun {
     readonly situation: Situation;
     /** By a resource that is not in the state yet. */
     readonly create: AddOnHost | Refusal;
     /** By the one that has the node, or would have it after it was adopted; undefined where there is no node. */
     readonly known: Known | undefined;
+    /** The stages that one of these plans would run. */
+    readonly stepsOf: (plan: Plan) => readonly string[];
 }
 
 interface Known {
@@ -51,7 +53,7 @@ const NEW_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
 /** One look at a host and its cluster, as patient as a refresh, and the decisions on it. `state`: of the resource, where there is one. */
-export function foresee(run: Run, inputs: NodeInputs, state: FoundOutputs | undefined): Promise<Foreseen> {
+export function dryRun(run: Run, inputs: NodeInputs, state: FoundOutputs | undefined): Promise<DryRun> {
     const remembered = state ?? { ...defined({ nodeName: inputs.nodeName }), joins: true as const };
     const node: Node = { inputs, run, state: state ?? {}, progress: newProgress() };
     return observe(node, async (session) => {
@@ -59,8 +61,8 @@ export function foresee(run: Run, inputs: NodeInputs, state: FoundOutputs | unde
             session,
             () => glance(session, remembered),
             (situation) => {
-                const foreseen = decisionsOn(session, situation, state);
-                return { ...foreseen, lookAgain: (foreseen.known?.update ?? foreseen.create).lookAgain };
+                const result = decisionsOn(session, situation, state);
+                return { ...result, lookAgain: (result.known?.update ?? result.create).lookAgain };
             },
         );
         if ("again" in seen) return seen;
@@ -69,13 +71,13 @@ export function foresee(run: Run, inputs: NodeInputs, state: FoundOutputs | unde
         const { mke } = session.cluster.kube;
         const [plans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const { nodeName } = seen.situation;
-        const foreseen = decisionsOn(session, { ...seen.situation, cluster }, state);
-        return { done: afterFirstChecks(foreseen, { inputs, cluster, nodeName, plans, mkeConfig }) };
+        const result = decisionsOn(session, { ...seen.situation, cluster }, state);
+        return { done: afterFirstChecks(result, { inputs, cluster, nodeName, plans, mkeConfig }) };
     });
 }
 
 /** A plan is no promise: the operation's own checks come before its first change. */
-function afterFirstChecks({ situation, create, known }: Foreseen, checked: Checked): Foreseen {
+function afterFirstChecks({ situation, create, known, stepsOf }: DryRun, checked: Checked): DryRun {
     const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
         isRefusal(plan) ? plan : (refuseToBeginAdd(plan, plan.host, checked) ?? plan);
     const beginUpdate = (plan: Known["update"]): Known["update"] => {
@@ -88,34 +90,34 @@ function afterFirstChecks({ situation, create, known }: Foreseen, checked: Check
         plan.kind === "remove" ? (refuseToBeginRemoval(plan, checked) ?? plan) : plan;
     return {
         situation,
+        stepsOf,
         create: beginAdd(create),
         known: known && { ...known, update: beginUpdate(known.update), remove: beginRemoval(known.remove) },
     };
 }
 
-function decisionsOn(session: Session, situation: Situation, state: FoundOutputs | undefined): Foreseen {
+function decisionsOn(session: Session, situation: Situation, state: FoundOutputs | undefined): DryRun {
     const create = decideAdd(session, situation, { state: { token: NEW_TOKEN }, isNew: true });
     const known = state === undefined ? withoutState(session, situation) : ofState(session, situation, state);
-    if (known === undefined) return { situation, create, known };
+    const context = known ?? { session, situation, knowledge: { state: { token: NEW_TOKEN } } };
+    const stepsOf = (plan: Plan): readonly string[] => plannedSteps(context, plan);
+    if (known === undefined) return { situation, create, known, stepsOf };
     const { session: own, situation: seen, knowledge, owner } = known;
-    const isLast = own.alone && kindOf(own.inputs.role) === "controller";
     return {
         situation,
         create,
+        stepsOf,
         known: {
             owner,
             repair: decideRepair(own, seen, knowledge),
             update: (state?.status === "joining" ? decideAdd : decideUpdate)(own, seen, knowledge),
-            remove: (isLast ? decideEnd : decideRemove)(own, seen, knowledge),
+            remove: decideDelete(own, seen, knowledge),
         },
     };
 }
 
 /** Who asks, and what it knows. */
-interface Asking {
-    readonly session: Session;
-    readonly situation: Situation;
-    readonly knowledge: Knowledge;
+interface Asking extends PlanContext {
     readonly owner: string | undefined;
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { deleteStaleObject } from "../../provider/stages/membership/delete-objects";
 import { reconcileLabels } from "../../provider/stages/node/mark-node";
-import { mendNode, repairNode } from "../../provider/pipelines/mend-node";
+import { reconcileNode, repairNode } from "../../provider/pipelines/reconcile-node";
 import { undoJoin } from "../../provider/pipelines/undo-join";
 import type { RepairAction } from "../../provider/decide/tables/mending";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
@@ -57,11 +57,11 @@ describe("a restart of a controller", () => {
         const { inputs } = world().operation;
         const timeouts = { ...inputs.timeouts, api: 0 };
         const controller = scene({ hostFacts: controllerHost("c3"), others, inputs: { timeouts } });
-        await assert.rejects(mendNode(controller.operation, "restart"), { name: "RefusedError", topic: "quorum" });
+        await assert.rejects(reconcileNode(controller.operation, "restart"), { name: "RefusedError", topic: "quorum" });
         assert.deepEqual(touching(controller), []);
         const nodes = [...cluster().nodes, node("w1")];
         const w1 = scene({ name: "w1", hostFacts: workerHost("w1"), cluster: cluster({ nodes }), others });
-        await mendNode(w1.operation, "restart");
+        await reconcileNode(w1.operation, "restart");
         assert.ok(w1.calls.includes("w1 service restart worker"));
     });
 });
@@ -74,7 +74,7 @@ describe("a node that is what it should be", () => {
             inputs: { timeouts: { ...world().operation.inputs.timeouts, ready: 0 } },
         });
         for (const mending of ["wait-ready", "restart"] as const)
-            await assert.rejects(mendNode(operation, mending), /is not registered/);
+            await assert.rejects(reconcileNode(operation, mending), /is not registered/);
         assert.deepEqual(only(calls, "c3 writeMarker", "kube annotate"), []);
     });
 

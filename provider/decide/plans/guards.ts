@@ -1,0 +1,53 @@
+import type { HostFacts } from "../../model/host";
+import type { PlanObject } from "../../model/mke";
+import { type Versions, versionConflicts, unfinishedPlans } from "../host/component-versions";
+import { refuse, type Refusal } from "./refusal";
+
+/** Each guard checks the facts that are present: the host's at every decision, the versions under the lock. */
+export interface GuardFacts {
+    readonly host?: HostFacts | undefined;
+    readonly versions?: Versions;
+}
+
+/** Conditions that block every operation, repairs included (safety.md 22). */
+const GUARDS: readonly ((facts: GuardFacts) => Refusal | undefined)[] = [k0sctlLock, conflictingVersions];
+
+export function checkGuards(facts: GuardFacts): Refusal | undefined {
+    return GUARDS.map((guard) => guard(facts)).find((refusal) => refusal !== undefined);
+}
+
+/** The lock expires 30 s after k0sctl last touched it (observed.md 10), so a retry may find it gone. */
+function k0sctlLock({ host }: GuardFacts): Refusal | undefined {
+    const lock = host?.k0sctlLock;
+    if (lock === undefined) return undefined;
+    return {
+        kind: "refuse",
+        what: `k0sctl works on this host (${lock.holder})`,
+        evidence: [],
+        topic: "lock-held",
+        lookAgain: true,
+        advice:
+            "Wait until that k0sctl has ended, or end it there: its lock (/run/lock/k0sctl) counts for 30 s after it was last " +
+            "touched. Then run again.",
+    };
+}
+
+function conflictingVersions({ versions }: GuardFacts): Refusal | undefined {
+    if (versions === undefined) return undefined;
+    const conflicts = versionConflicts(versions);
+    if (conflicts.length === 0) return undefined;
+    return {
+        ...refuse(conflicts.join("; "), [], "version-mismatch"),
+        advice: adviceFor(unfinishedPlans(versions.plans)),
+    };
+}
+
+/** A stopped k0s never takes its step of a plan, and while the plan waits for it nothing here starts it. */
+function adviceFor(plans: readonly PlanObject[]): string {
+    const [plan] = plans;
+    if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";
+    return (
+        "Wait until the plan has ended, and run again. A k0s that is stopped may be what keeps it unfinished: start it by hand on its " +
+        `host; or end the plan on a controller: \`k0s kubectl delete plan ${plan.name}\`.`
+    );
+}

@@ -1,0 +1,70 @@
+import type { Repair } from "../decide/plans/repair-plan";
+import type { KnownSettings } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
+import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { dropFiles, putFiles } from "../stages/files/program-files";
+import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
+import type { HostOperation } from "../stages/operation";
+import { noteSettings } from "../stages/record-operation";
+import { foreseeReinstall } from "../stages/service/foresee-reinstall";
+import type { ReinstallPlan } from "../stages/service/plan-reinstall";
+import { redirectKubelet } from "../stages/service/redirect-kubelet";
+import { commandDeadline } from "../stages/timing";
+import { on, pipeline, Result, step } from "./pipeline";
+import { repairNode } from "./reconcile-node";
+import { expectedReinstall, reinstallNode } from "./reinstall-node";
+
+/** How the node differs from the program, besides what the repair table covers. */
+export interface Changes {
+    /** The inputs of the last successful run. */
+    readonly previous: NodeInputs;
+    readonly files: boolean;
+    /** What k0s was given, if it needs other settings now. Applying them usually restarts k0s. */
+    readonly settings: KnownSettings | undefined;
+    readonly labels: boolean;
+    readonly taints: boolean;
+}
+
+export interface NodeUpdate {
+    readonly repair: Repair;
+    readonly changes: Changes;
+}
+
+/** Repairs a node and applies changed inputs. */
+export const updateNode = pipeline((operation: HostOperation, { repair, changes }: NodeUpdate) => {
+    const { previous, files, settings, labels, taints } = changes;
+    const reinstall = settings === undefined ? undefined : expectedReinstall();
+    const redirected = new Result(repair.lostServer !== undefined);
+    const formerControllers = previous.cluster.controllers.map(({ host }) => host);
+    return [
+        refuseWhileVersionsMove,
+        // New settings may refer to new files, and the old settings to files that are removed.
+        files && putFiles,
+        settings &&
+            reinstall && [
+                on(
+                    { ...operation, begunBefore: operation.begunBefore || files },
+                    reinstall.from(foreseeReinstall, settings),
+                ),
+                () => reinstall.value === undefined && noteSettings(operation, commandDeadline()),
+            ],
+        repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers),
+        step(reinstallAndRepair, repair, reinstall, redirected),
+        files && step(dropFiles, previous.files),
+        labels && step(reconcileLabels, previous.labels),
+        taints && step(reconcileTaints, previous.taints),
+    ];
+});
+
+/** Settings come before the repair, because they may be what keeps the service from running. */
+const reinstallAndRepair = pipeline(
+    (_: HostOperation, repair: Repair, reinstall: ReinstallPlan | undefined, redirected: boolean) => {
+        const action = redirected ? "start" : repair.action;
+        if (reinstall === undefined) return step(repairNode, { ...repair, action });
+        const stopped = action === "start";
+        return [
+            step(reinstallNode, reinstall, { stopped }),
+            step(repairNode, { ...repair, action: reinstall.restart || stopped ? "adopt" : action }),
+        ];
+    },
+);
