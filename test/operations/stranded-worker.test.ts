@@ -15,15 +15,15 @@ describe("a worker whose only controller is down", () => {
 
     beforeEach(async () => {
         world = await World.start(["c2", "c3", "w1"]);
-        worker = await world.create("w1", { timeouts: { connect: 5 } });
+        worker = await world.create("w1");
     });
     afterEach(() => world.close());
 
-    const repairWorker = (): Promise<Bag> => world.update("w1", worker.id, worker.outs, { timeouts: { connect: 5 } });
+    const repairWorker = (): Promise<Bag> => world.update("w1", worker.id, worker.outs);
 
     async function breakController(): Promise<void> {
         loseData(world.sim.find("c1"));
-        world.sim.find("w1").killK0s();
+        world.sim.find("w1").stopService();
         await world.sim.pass(180);
     }
 
@@ -52,8 +52,9 @@ describe("a worker whose only controller is down", () => {
     for (const program of ["service stop", `write-file ${KUBELET_CONF}`]) {
         it(`is redirected by the next run after a kill at ${program} @long`, async () => {
             await breakController();
-            new Watch(world.sim, { what: `program w1 ${program}`, nth: 1 });
+            const watch = new Watch(world.sim, { what: `program w1 ${program}`, nth: 1 });
             await killed(world, repairWorker);
+            assert.ok(watch.hasKilled);
             assertRedirected(await repairWorker());
         });
     }
