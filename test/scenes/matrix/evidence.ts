@@ -6,6 +6,7 @@ const READS: ReadonlySet<string> = new Set([
     "read-files",
     "exists",
     "file-size",
+    "check-reset",
     "sha256",
     "service-state",
     "journal",

@@ -9,4 +9,5 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "k0s-version",
     "sha256",
     "file-size",
+    "check-reset",
 ]);
