@@ -112,7 +112,11 @@ describe("a successor and its unreachable predecessor", function () {
             cluster: { controllers: [world.sim.find("c1").address], ...login() },
         });
         await powerOff();
-        const slow = { ...old.outs, connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 4 } };
+        const slow = {
+            ...old.outs,
+            status: "unreachable",
+            connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 4 },
+        };
         await Promise.all([controller.delete(healthy.id, healthy.outs), controller.delete(old.id, slow)]);
         assert.deepEqual(world.sim.memberNames(), ["c1"]);
     });
