@@ -112,7 +112,7 @@ export const PLANTED: readonly Planted[] = [
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
                 file: "operations/under-lock",
-                from: "if (nodeName === undefined)",
+                from: /if \(nodeName === undefined.*\)/,
                 to: 'nodeName ??= inputs.owner.split("/").at(-1);\n    if (false)',
             },
             { file: "operations/add-node", from: "held === undefined ? knowledge", to: "false ? knowledge" },
