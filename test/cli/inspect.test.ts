@@ -115,10 +115,7 @@ describe("pulumi-mke inspect", function () {
         const text = inspectionAsText(found);
         assert.match(text, /^ghost members .*:\n +[0-9a-f]+ +10\.74\.0\.77 +voter +unhealthy$/m);
         assert.match(text, /^x1: k0s installed, NOT part of this cluster.*\n(?: .*\n)*? +create: refused, scenario 5/m);
-        assert.match(
-            text,
-            /^n1: Clean host\n(?: .*\n)*? +create: refused, etcd member without a name at 10\.74\.0\.77/m,
-        );
+        assert.match(text, /^n1: Clean host\n(?: .*\n)*? +create: refused, etcd member <unnamed> at 10\.74\.0\.77/m);
 
         const explained = await pulumiMke(["explain", "ghost-member", file]);
         assert.equal(explained.code, 0, explained.stderr);

@@ -159,7 +159,7 @@ describe("a decision that is waited for", () => {
         for (const [decide, seen, said] of [
             [decideRemove, situation({ host: starting }), /scenario 6, /],
             [decideRemove, situation({ cluster: learning }), /VerdictHazardCRMissing|c3 .*learner/],
-            [decideRepair, situation({ host: starting }), /k0s does not answer, although k0scontroller is started/],
+            [decideRepair, situation({ host: starting }), /k0s does not respond, although k0scontroller is started/],
         ] as const) {
             const lines: string[] = [];
             const patience = {
@@ -186,7 +186,7 @@ describe("deciding an add", () => {
         const silent = situation({ host: undefined, unreachable: "connection timed out" });
         const { what, advice = "" } = refused(decideAdd(session(), silent, knowledge));
         assert.match(what, /does not answer: connection timed out/);
-        assert.match(advice, /Once it answers, run this again/);
+        assert.match(advice, /Run again once the host is reachable/);
     });
 
     it("goes by the limits of the program", () => {

@@ -49,7 +49,7 @@ describe("a node whose k0s runs with other directories than the program says", f
         assert.equal(refreshed["status"], "degraded");
         assert.match(
             JSON.stringify(refreshed["drift"]),
-            /kubeletRootDir is \/var\/lib\/k0s\/kubelet, the program says \/srv\/data/,
+            /kubeletRootDir is \/var\/lib\/k0s\/kubelet, the program specifies \/srv\/data/,
         );
         const { replaces, changes } = await worker.diff(id, refreshed, await world.checked("w1"));
         assert.deepEqual([replaces, changes], [[], true]);

@@ -58,7 +58,7 @@ describe("the SSH key that a host showed first", function () {
         await world.rest();
         closeAll();
         const seen = await world.refresh("w1", { id, outs });
-        assert.match(String(seen["state"]), /^rebuild: the host is another machine/);
+        assert.match(String(seen["state"]), /^rebuild: the host's machine ID differs/);
         assert.equal(seen["hostKey"], outs["hostKey"]);
         const rebuilt = await world.update("w1", id, seen);
         assert.deepEqual([rebuilt["status"], rebuilt["hostKey"]], ["ready", keyOf("w1")]);

@@ -27,7 +27,7 @@ describe("a controller whose etcd hangs", () => {
         const start = world.sim.events.length;
         const error = await failureOf(() => world.create({ ready: 1 }));
         assert.ok(error instanceof RefusedError);
-        assert.match(error.message, /its own etcd does not answer\n.*does not say which cluster it serves/);
+        assert.match(error.message, /the host's etcd does not respond\n.*did not report its cluster ID/);
         assert.equal(error.topic, "broken-installation");
         assert.deepEqual(writesSince(world, start), []);
     });

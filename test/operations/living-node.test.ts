@@ -96,7 +96,7 @@ describe("a node that lives and cannot be asked", function () {
             assert.ok(error instanceof RefusedError);
             assert.match(
                 error.message,
-                /the host does not answer, and onUnreachable is fail\n.*set `onUnreachable: "remove-from-cluster"`/,
+                /the host is unreachable, and onUnreachable is "fail"\n.*set `onUnreachable: "remove-from-cluster"`/,
             );
             assert.doesNotMatch(error.message, /host key/);
             return true;
@@ -154,7 +154,7 @@ describe("a node that lives and cannot be asked", function () {
     });
 
     for (const [name, hostKey, seen] of [
-        ["c3", "any", /^the host is another machine than the one in state; the old one is alive: /],
+        ["c3", "any", /^the host's machine ID differs from the one in state; the previous machine is alive: /],
         ["w1", undefined, /^the host shows a different SSH host key than expected/],
     ] as const) {
         it(`is not rebuilt where its address leads to a blank machine now, until the program says so: ${name}`, async () => {

@@ -27,7 +27,7 @@ describe("a machine that was renamed", function () {
         restart();
         await sim.until("the Node is NotReady", () => !isNodeReady());
         const outs = await world.refresh("w1", made);
-        assert.match(String(outs["state"]), /^the machine is called gitea-7 now, and its Node is w1/);
+        assert.match(String(outs["state"]), /^the machine was renamed to gitea-7, but its Node is w1/);
         await assert.rejects(world.update("w1", made.id, outs), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /called gitea-7 now[^]*`hostnamectl set-hostname w1`[^]*#renamed-machine/);

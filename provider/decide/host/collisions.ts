@@ -41,8 +41,10 @@ export function refuseName(host: HostFacts, nodeName: string, role: Role): Refus
     const wrong = names.find((name) => !NODE_NAME.test(name));
     if (wrong === undefined) return undefined;
     return {
-        ...refuse(`the host is called ${JSON.stringify(wrong)}, which Kubernetes takes for no name`, []),
-        advice: "Give it one of lower-case letters, digits, - and . (`hostnamectl set-hostname`); for a worker `nodeName` suffices.",
+        ...refuse(`the name ${JSON.stringify(wrong)} is not a valid Kubernetes node name`, []),
+        advice:
+            "Set a hostname of lower-case letters, digits, - and . (`hostnamectl set-hostname`). For a worker, " +
+            "setting `nodeName` is enough.",
     };
 }
 
@@ -66,11 +68,11 @@ export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Re
 export function twinRefusal(name: string): Refusal {
     return {
         ...refuse(
-            `its machine id is also that of ${name}: one is a copy of the other's disk`,
+            `the host has the same machine ID as ${name}: their disks were probably cloned`,
             [],
             "other-machine",
             true,
         ),
-        advice: "Give the new machine an id of its own (`rm /etc/machine-id && systemd-machine-id-setup`), then run again.",
+        advice: "Give the new machine a unique ID (`rm /etc/machine-id && systemd-machine-id-setup`), then run again.",
     };
 }

@@ -63,7 +63,7 @@ function differenceFrom(clusters: string, { kind, version }: NonNullable<Version
 }
 
 function describePlan({ name, state }: PlanObject): string {
-    return `autopilot plan ${name} is unfinished (${state === "" ? "not looked at yet" : state})`;
+    return `autopilot plan ${name} is unfinished (${state === "" ? "not processed yet" : state})`;
 }
 
 /** An MkeConfig's status is not documented: every field of it that would tell counts, and so do the nodes' labels. */
@@ -76,14 +76,14 @@ function upgradeProblems(config: MkeConfigObject, nodes: readonly NodeObject[], 
     });
     return [
         ...(appliedVersion !== undefined && differs(appliedVersion)
-            ? [`MkeConfig wants version ${version}, its status says ${appliedVersion}`]
+            ? [`MkeConfig specifies version ${version}, but its status reports ${appliedVersion}`]
             : []),
-        ...(phase !== undefined && UPGRADING.test(phase) ? [`MkeConfig says ${phase}`] : []),
+        ...(phase !== undefined && UPGRADING.test(phase) ? [`MkeConfig reports ${phase}`] : []),
         ...conditions
             .filter(({ type, status }) => UPGRADING.test(type) && status === "True")
-            .map(({ type, message }) => `MkeConfig says ${type}${message === "" ? "" : `: ${message}`}`),
+            .map(({ type, message }) => `MkeConfig reports ${type}${message === "" ? "" : `: ${message}`}`),
         ...behind.map(
-            ({ name, labels }) => `Node ${name} is at MKE ${labels[MKE_VERSION_LABEL]}, MkeConfig wants ${version}`,
+            ({ name, labels }) => `Node ${name} is at MKE ${labels[MKE_VERSION_LABEL]}, MkeConfig specifies ${version}`,
         ),
     ];
 }

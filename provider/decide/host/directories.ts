@@ -33,15 +33,19 @@ export function refuseOtherDirectories({
         .map(({ by, directories }) => ({ by, wrong: differences(host.data, role, directories) }))
         .filter(({ wrong }) => wrong.length > 0);
     if (found === undefined) return undefined;
-    const words = found.wrong.map(({ name, running, program }) => `${name} is ${running}, the program says ${program}`);
+    const words = found.wrong.map(
+        ({ name, running, program }) => `${name} is ${running}, the program specifies ${program}`,
+    );
     const right = found.wrong.map(({ name, running }) => `${name}: ${JSON.stringify(running)}`).join(", ");
     return {
         ...refuse(
-            "k0s runs with other directories than the program says",
+            "the directories that k0s uses differ from the program",
             [`${found.by}: ${words.join("; ")}`],
             "directories",
         ),
-        advice: `Set ${right}. A node that is in state already: \`pulumi refresh\` first, then that change is an update.`,
+        advice:
+            `Set ${right}. If the node is already in state, run \`pulumi refresh\` first, so that this change is ` +
+            "an update and not a replacement.",
     };
 }
 
@@ -49,8 +53,8 @@ export function refuseOtherDirectories({
 export function etcdElsewhere({ etcdDatabase, etcdDirectories }: DataFacts): string | undefined {
     if (etcdDatabase || etcdDirectories?.length === 0) return undefined;
     return etcdDirectories === undefined
-        ? "its k0s.yaml cannot be read, which may say that its etcd keeps its data in a directory of its own"
-        : `its k0s.yaml says that its etcd keeps its data in ${etcdDirectories.join(", ")}`;
+        ? "its k0s.yaml cannot be read and may specify a custom etcd data directory"
+        : `its k0s.yaml places the etcd data in ${etcdDirectories.join(", ")}`;
 }
 
 /** What lies in directories that a reset empties and was put there by neither k0s nor us, a clause each. */
@@ -61,7 +65,7 @@ export function foreignContent({ data }: HostFacts): string[] {
     ];
 }
 
-const FOREIGN_CONTENT = "a directory that a reset empties holds files that neither k0s nor pulumi-mke put there";
+const FOREIGN_CONTENT = "a reset would delete files that neither k0s nor pulumi-mke created";
 
 /** For a join: unknown files suggest that the directory is used for something else. */
 export function refuseForeignContent(host: HostFacts): Refusal | undefined {

@@ -75,7 +75,9 @@ export function peerAddressOf(
     if (candidates.length === 1 || inputs.role === "worker") return { ok: true, address: first };
     return {
         ok: false,
-        why: `${host.address} is none of the machine's addresses (${list(candidates)}): say which one in privateAddress`,
+        why:
+            `${host.address} is not one of the machine's addresses (${list(candidates)}): set privateAddress ` +
+            "to the one to use",
     };
 }
 

@@ -21,14 +21,15 @@ export function peerNetworkNotes({ addresses, chosen, peers, helper }: PeerNetwo
     return [
         ...(isApart
             ? [
-                  `its etcd will be reached at ${chosen}, on another network than all members (${peers.join(", ")}); ` +
-                      `the machine has ${closer} as well: privateAddress says which one`,
+                  `the etcd peer address will be ${chosen}, on a different network from the existing ` +
+                      `members (${peers.join(", ")}); the machine also has ${closer}: set privateAddress to ` +
+                      "choose",
               ]
             : []),
         ...(isSplit
             ? [
-                  `its API server and its etcd share one address, ${chosen}, while the helper has them on two networks ` +
-                      `(${helper.api} and ${helper.peer})`,
+                  `the API server and etcd will share the address ${chosen}, but the helper controller ` +
+                      `uses separate networks for them (${helper.api} and ${helper.peer})`,
               ]
             : []),
     ];

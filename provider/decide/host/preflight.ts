@@ -66,12 +66,12 @@ function osProblems(host: HostFacts, { os }: Preflight): string[] {
 
 function tooSmall(what: string, found: number, wanted: number | false, unit: string): string[] {
     if (wanted === false || found >= wanted) return [];
-    return [`${what}: ${found}${unit} found, ${wanted}${unit} wanted`];
+    return [`${what}: ${found}${unit} found, ${wanted}${unit} required`];
 }
 
 function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): string[] {
     if (!cgroupV2 || role === "controller" || host.cgroupVersion === 2) return [];
-    return [`cgroup v2 is wanted, found ${host.cgroupVersion === undefined ? "none" : "v1"}`];
+    return [`cgroup v2 is required, found ${host.cgroupVersion === undefined ? "none" : "v1"}`];
 }
 
 /** Both clocks tell whole seconds, and the host answered at some moment of its look: only what is certain counts. */
@@ -81,6 +81,7 @@ function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { aske
     if (maxClockSkew === false || Math.max(behind, ahead) <= maxClockSkew) return [];
     const skew = ahead > behind ? `${Math.ceil(ahead)} s ahead of` : `${Math.ceil(behind)} s behind`;
     return [
-        `its clock is ${skew} the API server's, ${maxClockSkew} s are allowed (preflight.maxClockSkew): synchronise both, e.g. with chrony`,
+        `its clock is ${skew} the API server's; the limit is ${maxClockSkew} s (preflight.maxClockSkew): ` +
+            "synchronise both, e.g. with chrony",
     ];
 }

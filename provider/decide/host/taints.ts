@@ -47,7 +47,7 @@ export function taintDrift(node: NodeObject | undefined, wanted: readonly string
     return wanted
         .map(parseTaint)
         .filter((taint) => noted.includes(identityOf(taint)) && !node.taints.some((one) => isSameTaint(one, taint)))
-        .map((taint) => `taint ${identityOf(taint)} of Node ${node.name} is not as the program says`);
+        .map((taint) => `taint ${identityOf(taint)} of Node ${node.name} differs from the program`);
 }
 
 function notedIn(annotations: NodeObject["annotations"]): string[] {

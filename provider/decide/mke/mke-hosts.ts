@@ -52,7 +52,7 @@ export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInput
     }
     const keyPath = keyPathFor(hosts ?? [], inputs);
     if (keyPath === undefined) {
-        return { kind: "refuse", why: "no entry of MkeConfig says which key file its host is reached with" };
+        return { kind: "refuse", why: "no host entry in MkeConfig specifies an SSH key path" };
     }
     const value = newEntry(hosts ?? [], inputs, keyPath);
     const operations: PatchOperation[] =

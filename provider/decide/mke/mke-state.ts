@@ -39,11 +39,13 @@ export function unsettled(config: MkeConfigObject | undefined, workloads: readon
 
 function configUnsettled({ generation, observedGeneration, conditions }: MkeConfigObject): string[] {
     if (observedGeneration !== undefined && observedGeneration < generation) {
-        return ["the MKE operator has not looked at MkeConfig yet"];
+        return ["the MKE operator has not reconciled MkeConfig yet"];
     }
     return conditions
         .filter(({ type, status }) => (DONE.has(type) && status === "False") || (BUSY.has(type) && status === "True"))
-        .map(({ type, status, message }) => `MkeConfig says ${type}=${status}${message === "" ? "" : `: ${message}`}`);
+        .map(
+            ({ type, status, message }) => `MkeConfig reports ${type}=${status}${message === "" ? "" : `: ${message}`}`,
+        );
 }
 
 /** As `kubectl rollout status` sees it. */
@@ -51,9 +53,9 @@ function workloadUnsettled(workload: WorkloadObject): string[] {
     const { namespace, name, generation, observedGeneration, wanted, replicas, updated, ready, paused, rolls } =
         workload;
     if (paused || !rolls) return [];
-    if (observedGeneration < generation) return [`${namespace}/${name} was not looked at yet`];
+    if (observedGeneration < generation) return [`${namespace}/${name} has not been reconciled yet`];
     if (updated === wanted && replicas === wanted && ready === wanted) return [];
-    return [`${namespace}/${name} has ${updated} of ${wanted} replicas updated, ${ready} ready, ${replicas} in all`];
+    return [`${namespace}/${name} has ${updated} of ${wanted} replicas updated, ${ready} ready, ${replicas} in total`];
 }
 
 /** What a redistribution restarts; what `kubectl rollout restart` would not restart, or has no pods, is left alone. */

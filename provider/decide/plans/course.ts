@@ -45,11 +45,11 @@ export function toPlan(situation: RemovalSituation, course: Course): RemovePlan 
         verdict,
         notes: [
             ...notes,
-            ...(touchesHost && steps.machine === "none" ? ["k0s is not installed: nothing is done on the host"] : []),
+            ...(touchesHost && steps.machine === "none" ? ["k0s is not installed: the host is left unchanged"] : []),
             ...(nodeStays
-                ? [`Node ${node.name} stays registered: \`kubectl delete node ${node.name}\` takes it away`]
+                ? [`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`]
                 : []),
-            ...(resumes === undefined ? [] : [`finishing our interrupted operation ${resumes.id} (${resumes.kind})`]),
+            ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
         ],
         lookAgain: doubt !== undefined || nodeStays || (!isOurOwnLeaving(situation) && mayPass(course)),
         ...defined({ resumes, doubt }),

@@ -22,13 +22,13 @@ function k0sctlLock({ host }: GuardFacts): Refusal | undefined {
     if (lock === undefined) return undefined;
     return {
         kind: "refuse",
-        what: `k0sctl works on this host (${lock.holder})`,
+        what: `k0sctl is running against this host (${lock.holder})`,
         evidence: [],
         topic: "lock-held",
         lookAgain: true,
         advice:
-            "Wait until that k0sctl has ended, or end it there: its lock (/run/lock/k0sctl) counts for 30 s after it was last " +
-            "touched. Then run again.",
+            "Wait for k0sctl to finish, or stop it, then run again. Its lock (/run/lock/k0sctl) expires 30 " +
+            "s after the last renewal.",
     };
 }
 

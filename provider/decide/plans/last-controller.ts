@@ -23,21 +23,22 @@ export function planEndOfCluster(
     { onLastController }: Pick<NodeInputs, "onLastController">,
 ): LastRemoval {
     const { role, host, cluster, nodeName, state } = situation;
-    if (host === undefined) return refuse("the last controller does not answer", []);
+    if (host === undefined) return refuse("the last controller is unreachable", []);
     const claim = checkClaim(situation, nodeOf(host, cluster, nodeName));
     if (claim !== undefined) return claim;
     const { ours, why } = isOurs(host, state, cluster.helper);
-    if (!ours) return refuse("the machine is not ours", [why], "other-owner");
+    if (!ours) return refuse("the machine is not owned by this resource", [why], "other-owner");
     const unsafe = refuseOtherDirectories({ role, host }) ?? refuseUnconfirmedKubeletRoot(host);
     if (unsafe !== undefined) return unsafe;
     if (cluster.members.length !== 1) {
         const advice =
-            "Name another controller of its cluster in `cluster.controllers`: it is removed through that one.";
+            "Add another controller of this cluster to `cluster.controllers`, so that it can perform the " + "removal.";
         return { ...refuse("it is not the only etcd member", [], "quorum"), advice };
     }
     if (onLastController !== "reset") {
         const what =
-            'it is the last controller: its removal ends the cluster and everything in it; onLastController is not "reset"';
+            "it is the last controller: removing it destroys the cluster and all its data; " +
+            'onLastController is not "reset"';
         return { ...refuse(what, [], "quorum"), advice: END_OR_ADD };
     }
     const otherNodes = cluster.nodes.map(({ name }) => name).filter((name) => name !== nodeName);

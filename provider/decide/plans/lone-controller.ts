@@ -34,12 +34,12 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     }
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
-    return withOthers("its k0s runs, and its cluster cannot be used");
+    return withOthers("k0s is running on it, but its cluster is unavailable");
 }
 
 /** Most likely others are its majority: nothing of it may be given up. */
 function withOthers(why: string): Refusal {
-    const advice = "Start the other controllers of its cluster, and name one that runs in `cluster.controllers`.";
+    const advice = "Start the cluster's other controllers, and list a running controller in `cluster.controllers`.";
     return { ...refuse(why, [], "quorum"), advice };
 }
 
@@ -47,16 +47,19 @@ function whyNotStarted(host: HostFacts, known: KnownController): string | undefi
     const { caFingerprint = "", clusterId, token, memberId } = known;
     const marker = markerOf(host);
     if (isOtherMachine(host, known.machineId === undefined ? {} : { machineId: known.machineId })) {
-        return `it is another machine (${host.machineId}) than the one in state`;
+        return `its machine ID (${host.machineId}) differs from the one in state`;
     }
-    if (marker?.token !== token || marker.clusterId !== clusterId) return "it does not carry this resource's mark";
-    if (host.units.controller === undefined) return "k0s is not installed on it as a controller's service";
+    if (marker?.token !== token || marker.clusterId !== clusterId)
+        return "it does not have this resource's ownership marker";
+    if (host.units.controller === undefined) return "the k0scontroller service is not installed on it";
     if (whichCluster(host, { caFingerprint }) !== "this") return "it does not hold this cluster's CA";
     const elsewhere = etcdElsewhere(host.data);
     if (elsewhere !== undefined) return elsewhere;
     const { etcdDatabase, etcdIds } = host.data;
-    if (!etcdDatabase) return "its etcd database is gone: its k0s would start a new cluster with the same CA";
-    if (etcdIds === undefined) return "its etcd database does not say which member it is";
+    if (!etcdDatabase) return "its etcd database is gone: starting k0s would create a new cluster with the same CA";
+    if (etcdIds === undefined) return "the member ID cannot be read from its etcd database";
     const found = memberIdToHex(etcdIds.memberId);
-    return found === memberId ? undefined : `its etcd database is that of member ${found}, not ${memberId ?? "known"}`;
+    return found === memberId
+        ? undefined
+        : `its etcd database belongs to member ${found}, not ${memberId ?? "a member recorded in state"}`;
 }

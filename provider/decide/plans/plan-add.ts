@@ -148,15 +148,15 @@ function startOver({ host }: AddSituation, record: OperationRecord): Course & { 
 /** An etcd that hangs may be a second cluster's: a removal may get by without knowing, an add does not (safety.md 2, 9). */
 function refuseDoubt({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
     if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
-    const evidence = [`its etcd runs, and does not say which cluster it serves: ${targetEtcd.hangs}`];
-    return refuse("its own etcd does not answer", evidence, "broken-installation", true);
+    const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.hangs}`];
+    return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
 /** Only of a new resource: a node that was there is rebuilt. */
 function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
-        ...refuse("the host is no node of this cluster yet, and adopt is required", []),
+        ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
         advice: 'Check `host` and `cluster`. To let the host join, set `adopt: "unmarked"`.',
     };
 }
@@ -190,7 +190,7 @@ function refuseUnfit({ host, cluster, nodeName, role }: AddSituation, undo: Undo
 }
 
 function refuseOwner({ why, advice }: AddPlan["ownership"]): Refusal {
-    return { ...refuse(`the node is not ours: ${why}`, [], "other-owner"), ...defined({ advice }) };
+    return { ...refuse(`the node is not owned by this resource: ${why}`, [], "other-owner"), ...defined({ advice }) };
 }
 
 /** A copied disk brings name and machine id along: the Node at another address is that of the machine it was copied from. */
@@ -206,7 +206,10 @@ function copiedFrom({ host, cluster, nodeName, state }: AddSituation): string[] 
 function refuseOtherName({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
     const own = cluster.nodes.find((node) => isVeryNodeOf(host, node));
     if (own === undefined || own.name === nodeName) return undefined;
-    const evidence = [`k0s runs on it, and Node ${own.name} is this machine's; to adopt it: nodeName: "${own.name}"`];
+    const evidence = [
+        `k0s is running on the host, which is registered as Node ${own.name}; to adopt it, set nodeName: ` +
+            `"${own.name}"`,
+    ];
     return refuse(`this machine is Node ${own.name}, not ${nodeName}`, evidence, "name-taken");
 }
 
@@ -242,7 +245,7 @@ function toPlan(situation: AddSituation, seen: Look, { steps, undo, resumes }: C
         scenario: seen.scenario.scenario,
         verdict: seen.verdict,
         ownership: ownershipOf(situation),
-        notes: resumes === undefined ? [] : [`resuming our interrupted operation ${resumes.id} (${resumes.kind})`],
+        notes: resumes === undefined ? [] : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
         // What is to be taken back goes on only where k0s still starts.
         lookAgain: undo === undefined ? isPassing(seen) : seen.scenario.passing,
         ...defined({ undo, resumes }),

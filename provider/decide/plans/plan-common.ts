@@ -13,6 +13,7 @@ import { objectNameOf, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names"
 import type { PlanInputs, RemovalSituation, AddSituation } from "./plan-types";
 import type { MemberAddition, MemberRemoval } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
+import { etcdDrift } from "./repair-plan";
 import type { Topic } from "../../model/topics";
 import { checkRole } from "../state/role";
 import { isOfAnotherCluster, type ScenarioReport, scenarioOf } from "../state/scenario";
@@ -36,15 +37,15 @@ function refuseSecondCluster({
 }: Pick<AddSituation, "cluster" | "targetEtcd">): Refusal | undefined {
     if (targetEtcd === undefined || "hangs" in targetEtcd) return undefined;
     const { helper } = cluster;
-    const found = `its own etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
+    const found = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
     if (targetEtcd.clusterId !== helper.etcdClusterId) {
         const expected = `${helper.address} serves cluster ${memberIdToHex(helper.etcdClusterId)}`;
-        return refuse("the host's etcd is a cluster of its own", [found, expected], "second-cluster");
+        return refuse("the host's etcd belongs to a separate cluster", [found, expected], "second-cluster");
     }
     if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
-    const missing = `${helper.address} (${memberIdToHex(helper.memberId)}) does not occur in its list of members`;
+    const missing = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
     // Both were not asked at one moment: the controller that helps may have left etcd in between.
-    return refuse("the host's etcd is a cluster of its own", [found, missing], "second-cluster", true);
+    return refuse("the host's etcd belongs to a separate cluster", [found, missing], "second-cluster", true);
 }
 
 /** Scenario and verdict of a host that answers. */
@@ -93,7 +94,7 @@ export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: Look):
     // Which member it is, nobody can tell; the matrix itself fails.
     if (verdict.several !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
     return refuse(
-        "its own etcd serves, but the cluster does not list it as a member",
+        "the host's etcd is running, but the cluster does not list it as a member",
         verdict.evidence,
         "second-cluster",
         true,
@@ -103,7 +104,7 @@ export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: Look):
 export function refuseCell(cell: Cell, { scenario, verdict }: Look): Refusal {
     const parts = [`scenario ${scenario.scenario} (${scenario.title})`, ...(cell.verdict ? [cell.verdict] : [])];
     return refuse(
-        `${parts.join(", ")}: ${cell.words}`,
+        `${parts.join(", ")}: ${describeRefusedCell(cell)}`,
         [...scenario.evidence, ...(verdict?.evidence ?? [])],
         verdict?.several === undefined ? topicOf(cell) : TOPIC_OF_SEVERAL[verdict.several],
         isPassing({ scenario, verdict }),
@@ -218,5 +219,11 @@ export function removalOf(target: Member, members: readonly Member[], minControl
 }
 
 export function describeHealth(member: Member): string {
-    return `${member.learner ? "learner" : "voter"} ${describeMember(member)}: health ${member.health}`;
+    const health = member.health === "unknown" ? "health unknown" : member.health;
+    return `${member.learner ? "learner" : "voter"} ${describeMember(member)}: ${health}`;
+}
+
+/** What a failing cell of the matrix means for the user, with its etcd verdict spelled out. */
+export function describeRefusedCell({ operation, verdict }: Cell): string {
+    return [`cannot ${operation} the node in this state`, ...etcdDrift(verdict)].join("; ");
 }

@@ -13,6 +13,7 @@ import { orderOf } from "../tables/matrix-steps";
 import { hasHost, nodeObject, subjectAddresses } from "../state/own-objects";
 import {
     describeHealth,
+    describeRefusedCell,
     interruptedOperation,
     isRemoving,
     look,
@@ -116,7 +117,7 @@ function resume(
 function withinRights({ host, state, cluster }: AddSituation, course: Course): Course {
     const { ours, why } = isOurs(host, state, cluster.helper);
     if (ours || course.steps.machine === "none") return { ...course, touchesHost: ours };
-    return withoutHost(course, `nothing is done on ${host.address}: ${why}`);
+    return withoutHost(course, `no changes are made on ${host.address}: ${why}`);
 }
 
 /**
@@ -153,8 +154,10 @@ function fromCluster(situation: RemovalSituation): Course | Refusal {
     const course = refuseUnreachable(situation, life) ?? stranger ?? courseWithoutHost(alone, verdict, life);
     if ("what" in course) return course;
     const why =
-        host === undefined ? "the host does not answer" : `${host.address} is another machine now (${host.machineId})`;
-    return withoutHost(course, `${why}: only the cluster's side is done`);
+        host === undefined
+            ? "the host is unreachable"
+            : `${host.address} is now a different machine (${host.machineId})`;
+    return withoutHost(course, `${why}: removing the node from the cluster without resetting the host`);
 }
 
 /** The member at the node's address may be somebody else's by now. */
@@ -173,9 +176,10 @@ function refuseNamesake({ role, state, cluster, nodeName }: RemovalSituation): R
     if (role === "worker" || state?.memberId !== undefined) return undefined;
     const namesake = cluster.members.find(({ name }) => name.toLowerCase() === nodeName);
     if (namesake === undefined) return undefined;
-    const what = `etcd lists ${describeMember(namesake)}, which may be this node's: its member was never seen`;
+    const what = `etcd lists ${describeMember(namesake)}, which may belong to this node: state has no member ID`;
     const advice =
-        "If its machine can answer, `pulumi refresh` finds out. If it is gone for good, remove the member as the runbook says, then run again.";
+        "If the machine is reachable, run `pulumi refresh` to record its member ID. If it is gone for " +
+        "good, remove the member as described in the runbook, then run again.";
     return { ...refuse(what, [], "ghost-member"), advice };
 }
 
@@ -185,10 +189,11 @@ function refuseOthersMember(
     evidence: readonly string[],
 ): Refusal | undefined {
     if (isOwnMember(member, situation)) return undefined;
-    const what = `the member at ${situation.peerAddress} is not known to be this node's`;
+    const what = `the etcd member at ${situation.peerAddress} cannot be confirmed to belong to this node`;
     const advice =
-        "If it is somebody else's controller, nothing of this node is left: `pulumi state delete` forgets it. If it is this " +
-        "node's, remove the member as the runbook says, then run again.";
+        "If the member belongs to another controller, this node no longer exists: remove the resource with " +
+        "`pulumi state delete`. If it belongs to this node, remove the member as described in the runbook, " +
+        "then run again.";
     return { ...refuse(what, evidence, "ghost-member"), advice };
 }
 
@@ -213,7 +218,8 @@ function courseWithoutHost(situation: RemovalSituation, verdict: VerdictReport, 
         const steps = { ...explained, drain: false, deleteNode: true, machine: "none", order: "leave-first" } as const;
         return { ...course, steps, resumes: record };
     }
-    return refuse(`${verdict.verdict}: ${cell.words}`, verdict.evidence, topicOf(cell), verdict.passing === true);
+    const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
+    return refuse(what, verdict.evidence, topicOf(cell), verdict.passing === true);
 }
 
 function refuseQuorum(situation: RemovalSituation, { steps, verdict }: Course): Refusal | undefined {
@@ -236,7 +242,7 @@ function refuseStranding(situation: RemovalSituation, { verdict }: Course): Refu
     const stranded = strandedWorkers(cluster, subjectAddresses(situation), accessWithout(own, situation), own);
     if (stranded.length === 0) return undefined;
     return {
-        ...refuse("workers would lose the API with this controller", stranded, "stranded-workers"),
+        ...refuse("workers would lose API access if this controller were removed", stranded, "stranded-workers"),
         // They may have been marked, or be gone, a moment later.
         passesWithOthers: true,
         advice: NOT_BEGUN_ADVICE,

@@ -39,18 +39,19 @@ export type LeaveMethod = "spec-leave" | "member-remove";
 
 /** For members that are not healthy. */
 export const MEND_OTHERS =
-    "First bring the controllers back that are not healthy (`systemctl status k0scontroller` there), or remove those of them that " +
-    "are gone for good from the program.";
+    "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
+    "those that are gone for good from the program.";
 const BRING_BACK =
-    "First bring a controller back that is not healthy (`systemctl start k0scontroller` there). Where a majority is gone for good, " +
-    "restore the cluster from a backup.";
+    "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). If a majority is " +
+    "gone for good, restore the cluster from a backup.";
 /** For the last one, whose cluster ends with it. */
 export const END_OR_ADD =
-    'To end the cluster with it, set `onLastController: "reset"`, run `pulumi up`, which stores that, and then remove the ' +
-    "resource. To keep the cluster, add another controller first.";
+    'To destroy the cluster and all its data, set `onLastController: "reset"`, run `pulumi up` to store ' +
+    "the setting, then remove the resource. To keep the cluster, add another controller first.";
 /** For a member that does not vote yet. */
 export const END_JOIN =
-    "Wait until it votes. One that never will is taken out of etcd first: remove its resource, or see the runbook.";
+    "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
+    "resource, or see the runbook.";
 
 export function majority(voters: number): number {
     return Math.floor(voters / 2) + 1;
@@ -70,7 +71,7 @@ export function mayRemove(removal: MemberRemoval): Permission {
     }
     const left = healthy - 1;
     if (left >= majority(voters - 1)) return { ok: true };
-    return no(`${count(healthy, voters)}: without this one etcd would lose its quorum`, MEND_OTHERS);
+    return no(`${count(healthy, voters)}: without this member etcd would lose its quorum`, MEND_OTHERS);
 }
 
 /** The program's limit counts controllers that work: whoever is known not to be healthy is none of them, and may go. */
@@ -101,7 +102,7 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
     }
     if (unstarted > 0) return no("an etcd member was added and never started", END_JOIN);
     if (learners > 0) return no("an etcd member is still a learner", END_JOIN);
-    if (healthy < voters) return no(`${count(healthy, voters)}; adding needs all of them`, MEND_OTHERS);
+    if (healthy < voters) return no(`${count(healthy, voters)}; all must be healthy to add a controller`, MEND_OTHERS);
     return { ok: true };
 }
 

@@ -39,7 +39,9 @@ export function planRebuild(
     if (addition.kind === "refuse") return { ...addition, what: `it cannot be added again: ${addition.what}` };
     const joins = addition.steps.kind === "join" && addition.undo === undefined;
     if (joins) return removal;
-    const what = `it cannot be rebuilt: ${isOtherMachine(host, state) ? "the new machine" : "the host"} is not blank`;
+    const what =
+        `it cannot be rebuilt: ${isOtherMachine(host, state) ? "the new machine" : "the host"} has an existing ` +
+        "k0s installation or data";
     return { kind: "refuse", what, evidence: [], topic: "broken-installation", lookAgain: removal.lookAgain };
 }
 
@@ -58,8 +60,9 @@ function refuseDataElsewhere({
     return {
         ...refuse(`it cannot be rebuilt: ${where}`, [], "broken-installation"),
         advice:
-            "Start k0s on it by hand (`systemctl start k0scontroller`), which goes on as the member that it is, and see why it does " +
-            "not run (`journalctl -u k0scontroller`). If its data are gone for good, remove them and its k0s.yaml, then run again.",
+            "Start k0s manually (`systemctl start k0scontroller`) to resume as the same etcd member; if " +
+            "that fails, check `journalctl -u k0scontroller`. If its etcd data is permanently lost, delete " +
+            "what remains of it and the host's k0s.yaml, then run again.",
     };
 }
 

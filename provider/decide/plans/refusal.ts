@@ -4,7 +4,7 @@ import { defined } from "../../basics/defined";
 /** "Report, fail": nothing is changed. The caller turns it into a RefusedError. */
 export interface Refusal {
     readonly kind: "refuse";
-    /** One clause, e.g. `scenario 9 (…): report, fail`. */
+    /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
     readonly what: string;
     /** What was seen where, a clause each. */
     readonly evidence: readonly string[];
@@ -46,5 +46,5 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
  * `--parallel` says, so that they may wait for the very one that would wait for them.
  */
 export const NOT_BEGUN_ADVICE =
-    "If this run was to remove them too, it had not begun to: run it again, with a higher `--parallel` where you gave one; nodes " +
-    "whose resources depend on this one's (`dependsOn`) always go before it.";
+    "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
+    "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";

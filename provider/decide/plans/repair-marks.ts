@@ -22,10 +22,10 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
     if (whose === "other") return failing([why.replace(/, and adopt.*$/, "")], "other-owner");
     const cordon = cordonDrift(node);
     const drift = [
-        ...(token === "other" ? ["the node is marked with another token than the one in state"] : []),
-        ...(marker === undefined ? ["the host does not carry our marker"] : []),
+        ...(token === "other" ? ["the node's ownership token differs from the one in state"] : []),
+        ...(marker === undefined ? ["the host has no ownership marker"] : []),
         ...(annotation !== undefined && annotation.owner === undefined
-            ? [`Node ${nodeName} does not carry our mark`]
+            ? [`Node ${nodeName} has no owner annotation`]
             : []),
         ...cordon,
         ...serverDrift(host, node),
@@ -42,8 +42,8 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
 function cordonDrift(node: NodeObject | undefined): string[] {
     if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];
     return node.unschedulable
-        ? [`Node ${node.name} is still cordoned by an operation of ours that was interrupted`]
-        : [`Node ${node.name} carries the mark of a cordon of ours that is no more`];
+        ? [`Node ${node.name} is still cordoned by an interrupted pulumi-mke operation`]
+        : [`Node ${node.name} has a stale pulumi-mke cordon annotation`];
 }
 
 /** A Node that is missing has drift of its own. */

@@ -59,14 +59,14 @@ const VERDICT_WORDS: Readonly<Record<Verdict, string | undefined>> = {
     VerdictHealthy: undefined,
     VerdictClean: "etcd does not list it as a member",
     VerdictLeaveRequested: "it was asked to leave etcd",
-    VerdictLeftCRNotUpdated: "it left etcd, but its EtcdMember object does not say so yet",
-    VerdictMemberLeftCRNeedsCleanup: "it left etcd, but its EtcdMember object is still there",
-    VerdictHazardCRMissing: "etcd has it as a member, but there is no EtcdMember object for it",
-    VerdictOOBRemovalStaleCR: "it was removed from etcd by somebody else, and its EtcdMember object is out of date",
-    VerdictCorruptedRemoval: "its removal from etcd stopped half-way",
+    VerdictLeftCRNotUpdated: "it left etcd, but its EtcdMember object has not been updated yet",
+    VerdictMemberLeftCRNeedsCleanup: "it left etcd, but its EtcdMember object still exists",
+    VerdictHazardCRMissing: "it is an etcd member, but has no EtcdMember object",
+    VerdictOOBRemovalStaleCR: "it was removed from etcd outside pulumi-mke, and its EtcdMember object is out of date",
+    VerdictCorruptedRemoval: "its removal from etcd is incomplete",
     VerdictCRStatusNeverWritten: "k0s never wrote the status of its EtcdMember object",
     VerdictCRStatusStale: "its EtcdMember object contradicts etcd",
-    VerdictUnknown: "etcd's members and the EtcdMember objects for it fit no known state",
+    VerdictUnknown: "its etcd members and EtcdMember objects match no known state",
 };
 
 export function etcdDrift(verdict: Verdict | undefined): string[] {

@@ -49,7 +49,7 @@ function nodeRepair(
     const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict)];
     const row = repairRowFor(scenario, verdict?.verdict, kind);
     if (record !== undefined && !isOfAnotherCluster(scenario)) {
-        const begun = `an earlier operation of ours on it (${record.kind}) was interrupted`;
+        const begun = `an earlier operation on this node (${record.kind}) was interrupted`;
         return { drift: [...drift, begun], uncordon: false, ...finishing(situation, row, record, { drift, verdict }) };
     }
     const action = drift.length === 0 ? "nothing" : actionOf(situation, row, verdict, kind);
@@ -67,9 +67,9 @@ function settingsRepair({ host, role, ...given }: RepairSituation, scenario: Sce
     const isBare = marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
     const drift = [
         ...(marker?.operation?.kind === "reinstall" ? ["an earlier change of its k0s settings was interrupted"] : []),
-        ...lost.map((name) => `flag ${name} of its service is not as the program says`),
-        ...(isBare ? ["the environment of its service is not as the program says"] : []),
-        ...differingFiles(marker, host.files, files).map((path) => `file ${path} is not as the program says`),
+        ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
+        ...(isBare ? ["the environment of the k0s service differs from the program"] : []),
+        ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
     return drift.length === 0 ? nothing : { ...nothing, drift, action: "adopt" };
 }
@@ -127,7 +127,7 @@ function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
                 ...(scenario === 7 && isExpected(host) ? [`Node ${nodeName} is not registered`] : []),
             ];
         case 9:
-            return ["k0s is on the host, but no cluster's CA can be found there"];
+            return ["k0s is present on the host, but no cluster CA was found"];
         case 10:
             return ["k0s is not installed, but files of this cluster are left"];
     }
@@ -142,7 +142,7 @@ function serviceDrift(host: HostFacts): string {
     const unit = unitOf(host);
     if (unit === undefined) return "the k0s service is gone";
     const name = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
-    return isStarting(unit) ? `k0s does not answer, although ${name} is started` : `${name} is not running`;
+    return isStarting(unit) ? `k0s does not respond, although ${name} is started` : `${name} is not running`;
 }
 
 function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): string[] {

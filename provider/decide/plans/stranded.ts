@@ -93,9 +93,9 @@ function dependence(
     if (isIP(server) !== 0) return isLeaving(server) ? [through] : [];
     const found = current?.addresses ?? resolved[server] ?? [];
     if (found.length === 0) {
-        return server === external ? [] : [`${through}, and ${helper.address} cannot tell where that leads`];
+        return server === external ? [] : [`${through}, and ${helper.address} cannot resolve that name`];
     }
-    return found.every(isLeaving) ? [`${through}, which leads to ${found.join(", ")}`] : [];
+    return found.every(isLeaving) ? [`${through}, which resolves to ${found.join(", ")}`] : [];
 }
 
 /** The host names among API server URLs, each with its port. IP addresses and loopback need no lookup. */

@@ -31,9 +31,9 @@ export function lifeOf({ node, member }: Traces, cluster: Beats): Life {
     }
     if (member?.health === "healthy") return { life: "alive", why: `its etcd member ${member.name} is healthy` };
     if (node !== undefined && (node.ready || cluster.now - renewedAt(node, cluster) < ENDED_FOR)) {
-        return { life: "undecided", why: `it is not certain yet that the kubelet of Node ${node.name} has ended` };
+        return { life: "undecided", why: `the kubelet of Node ${node.name} is not yet confirmed to have stopped` };
     }
-    return { life: "dead", why: "neither a kubelet nor an etcd member of it lives" };
+    return { life: "dead", why: "it has no running kubelet and no healthy etcd member" };
 }
 
 /** What state knows of a node. */

@@ -87,7 +87,7 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
     if (ghost !== undefined) return [lasting(`${who} ${ghost}`, "ghost-member")];
     if (member.learner) return [lasting(`${who} is a learner`, "unhealthy-bystander")];
     if (member.health === "healthy") return [];
-    const why = member.health === "unhealthy" ? "is not healthy" : "was not proven healthy";
+    const why = member.health === "unhealthy" ? "is not healthy" : "could not be confirmed healthy";
     return [{ ...lasting(`${who} ${why}`, "unhealthy-bystander"), advice: [deadControllerAdvice(cluster)] }];
 }
 
@@ -101,13 +101,13 @@ function deadControllerAdvice({ members }: ClusterFacts): string {
 
 /** Why nobody runs that member; undefined: somebody does. */
 export function whyGhost(member: Member, cluster: ClusterFacts): string | undefined {
-    if (!isKnown(member, cluster)) return "belongs to no known controller: a ghost";
+    if (!isKnown(member, cluster)) return "belongs to no known controller: a ghost member";
     return member.name === "" ? "was added and never started" : undefined;
 }
 
 /** Name, address and ID, as a person needs them to find it: `c3 at 10.0.0.3 (8e9e05c52164694d)`. */
 export function describeMember({ id, name, peerHosts }: Pick<Member, "id" | "name" | "peerHosts">): string {
-    return `${name === "" ? "without a name" : name} at ${peerHosts.join(", ")} (${memberIdToHex(id)})`;
+    return `${name === "" ? "<unnamed>" : name} at ${peerHosts.join(", ")} (${memberIdToHex(id)})`;
 }
 
 function isKnown(member: Member, { etcdMembers, controlNodes, nodes }: ClusterFacts): boolean {
@@ -197,7 +197,7 @@ export function versionProblems({ controlNodes, members, helper }: ClusterFacts,
         .filter(({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helper.k0sVersion)
         .map(({ name, k0sVersion }) =>
             lasting(
-                `controller ${name} runs k0s ${k0sVersion}, ${helper.nodeName} ${helper.k0sVersion}`,
+                `controller ${name} runs k0s ${k0sVersion}, but ${helper.nodeName} runs ${helper.k0sVersion}`,
                 "version-mismatch",
             ),
         );

@@ -158,19 +158,21 @@ function describeMembers(members: readonly Member[], { addresses, memberId }: Su
     return members.map((member) => {
         const kind = member.name === "" ? "an unstarted member" : member.learner ? "a learner" : "a voter";
         const other =
-            memberId === undefined || memberId === member.id ? "" : `, not ${memberIdToHex(memberId)} as in state`;
+            memberId === undefined || memberId === member.id
+                ? ""
+                : `, not ${memberIdToHex(memberId)} as recorded in state`;
         return `etcd lists ${kind} ${describeMember(member)}${other}`;
     });
 }
 
 function describeObjects(objects: readonly EtcdMemberObject[]): string[] {
-    if (objects.length === 0) return ["no EtcdMember belongs to it"];
+    if (objects.length === 0) return ["it has no EtcdMember object"];
     return objects.map((object) => {
         const id = object.memberId === undefined ? "no member ID" : `member ID ${memberIdToHex(object.memberId)}`;
         const asked = object.annotations[LEAVE_ANNOTATION];
-        const annotation = asked === undefined ? "" : `, annotated as left with ${asked}`;
+        const annotation = asked === undefined ? "" : `, leave annotation for member ${asked}`;
         const joined = `Joined=${object.joined ?? "never written"}`;
-        const leave = object.leave ? ", leave asked for" : "";
+        const leave = object.leave ? ", leave requested" : "";
         return `EtcdMember ${object.name} has ${id} at ${object.peerAddress ?? "no address"}, ${joined}${leave}${annotation}`;
     });
 }

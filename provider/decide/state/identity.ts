@@ -37,14 +37,20 @@ export function isOurs(
     cluster: ClusterPins,
 ): { readonly ours: boolean; readonly why: string } {
     if (isOtherMachine(host, state)) {
-        return { ours: false, why: `it is machine ${host.machineId}, not ${state?.machineId} as in state` };
+        return {
+            ours: false,
+            why: `its machine ID is ${host.machineId}, not ${state?.machineId} as recorded in state`,
+        };
     }
-    if (isOurMarker(host, state, cluster)) return { ours: true, why: "it carries our marker" };
+    if (isOurMarker(host, state, cluster)) return { ours: true, why: "it has this resource's ownership marker" };
     const sameMachine = host.machineId !== "" && host.machineId === state?.machineId;
     if (sameMachine && whichCluster(host, cluster) === "this") {
         return { ours: true, why: "it holds this cluster's CA and is the machine in state" };
     }
-    return { ours: false, why: "it carries neither our marker nor this cluster's CA with the machine id in state" };
+    return {
+        ours: false,
+        why: "it has neither this resource's ownership marker nor both this cluster's CA and the machine ID in state",
+    };
 }
 
 /** True where state knows the machine and this is another one. */
@@ -103,7 +109,7 @@ export function ownership(marker: Mark | undefined, annotation: Mark | undefined
     const foreign = marks.find((mark) => !isMine(mark, claim));
     if (foreign !== undefined) return someoneElses(foreign, claim);
     const token = compareTokens(marks, claim);
-    return { whose: "mine", token, decision: "proceed", why: `it is marked as ours, ${claim.owner}` };
+    return { whose: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
 }
 
 function isMine({ owner, token }: Mark, claim: Claim): boolean {
@@ -119,20 +125,20 @@ function compareTokens(marks: readonly Mark[], claim: Claim): Ownership["token"]
 function unmarked({ adopt }: Claim): Ownership {
     const common = { whose: "unmarked", token: "unknown" } as const;
     return adopt === "never"
-        ? { ...common, decision: "refuse", why: "it carries no mark of an owner, and adopt is never" }
-        : { ...common, decision: "adopt", why: "it carries no mark of an owner" };
+        ? { ...common, decision: "refuse", why: 'it has no ownership marker, and adopt is "never"' }
+        : { ...common, decision: "adopt", why: "it has no ownership marker" };
 }
 
 function someoneElses({ owner, role }: Mark, claim: Claim): Ownership {
     const { adopt } = claim;
     const common = { whose: "other", token: "other" } as const;
-    const why = `it belongs to ${owner ?? "somebody else"}`;
+    const why = `it belongs to ${owner ?? "an unknown owner"}`;
     return adopt === "takeOver"
         ? { ...common, decision: "take-over", why }
         : {
               ...common,
               decision: "refuse",
-              why: `${why}, and adopt is ${adopt}`,
+              why: `${why}, and adopt is "${adopt}"`,
               ...defined({ advice: owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner) }),
           };
 }

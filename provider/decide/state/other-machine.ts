@@ -6,7 +6,7 @@ import { etcdDrift, failing, merge, QUIET, type Repair, type RepairSituation } f
 import { repairRowFor } from "../tables/repair-table";
 import { scenarioOf } from "./scenario";
 
-const OTHER_MACHINE = "the host is another machine than the one in state";
+const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 /**
  * The machine was replaced behind our back. One that our own rebuild has claimed already is the node's from now on, and is judged
@@ -35,13 +35,14 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
 }
 
 function waitForIts({ life, why }: Life): Repair {
-    const is = life === "alive" ? "the old one is alive" : "the old one may be alive";
+    const is = life === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
     return {
         ...failing([OTHER_MACHINE, `${is}: ${why}`], "living-node"),
         lookAgain: true,
         lookAgainFor: LOOK_AGAIN_FOR_LIFE,
         advice:
-            "If the machine that answers now is to take its place, change `triggers`: the old node is drained and taken out, and the " +
-            "new machine joins. If not, lead the address back.",
+            "To replace the node with the machine now at this address, change `triggers`: the old node is " +
+            "drained and removed, and the new machine joins. Otherwise, point the address back to the " +
+            "previous machine.",
     };
 }

@@ -18,15 +18,16 @@ export function renamedTo(host: Pick<HostFacts, "units" | "hostName">, nodeName:
 
 /** What became of it, in one clause. */
 export function describeRenamed(name: string, nodeName: string): string {
-    return `the machine is called ${name} now, and its Node is ${nodeName}`;
+    return `the machine was renamed to ${name}, but its Node is ${nodeName}`;
 }
 
 /** How to mend it. */
 export function renamedAdvice(host: Pick<HostFacts, "units">, nodeName: string): string {
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
     return (
-        `Name the machine ${nodeName} again (on it: \`hostnamectl set-hostname ${nodeName}\`, then \`systemctl restart ` +
-        `${service}\`), or change \`triggers\`, which replaces the node by one of the new name.`
+        `Rename the machine back to ${nodeName} (run \`hostnamectl set-hostname ${nodeName}\`, then ` +
+        `\`systemctl restart ${service}\` on it), or change \`triggers\`, which resets the host and rejoins it ` +
+        "under the new name."
     );
 }
 

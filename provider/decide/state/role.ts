@@ -30,7 +30,8 @@ export function checkRole(wanted: Role, host: HostFacts, cluster: Pick<ClusterFa
 function adviceFor(wanted: Role, { units, status }: HostFacts): string | undefined {
     const found = roleOf(units, status);
     if (found === undefined) return undefined;
-    if (found === "single") return "A single node (`k0s controller --single`) can be no node of a cluster of several.";
+    if (found === "single")
+        return "A single-node installation (`k0s controller --single`) cannot be part of a multi-node cluster.";
     if (found === "worker")
         return `The host is a worker: use MkeWorkerNode for it. ${changeRole("worker", "controller")}`;
     const role = `role: ${JSON.stringify(found)}`;
@@ -61,7 +62,7 @@ function controllerTraces(host: HostFacts, { members }: Pick<ClusterFacts, "memb
     const addresses = addressesOf(host);
     return [
         ...when(units.controller !== undefined, "the service k0scontroller is installed"),
-        ...when(status.state === "answers" && status.role === "controller", "k0s status says controller"),
+        ...when(status.state === "answers" && status.role === "controller", "k0s status reports controller"),
         ...when(data.etcdMember || data.etcdDatabase, `${data.dir}/etcd/member exists`),
         ...members
             .filter((member) => shareAddress(member.peerHosts, addresses))
@@ -72,7 +73,7 @@ function controllerTraces(host: HostFacts, { members }: Pick<ClusterFacts, "memb
 function workerTraces({ units, status }: HostFacts, wanted: Exclude<Role, "worker">): string[] {
     return [
         ...when(units.worker !== undefined, "the service k0sworker is installed"),
-        ...when(status.state === "answers" && status.role === "worker", "k0s status says worker"),
+        ...when(status.state === "answers" && status.role === "worker", "k0s status reports worker"),
         ...workloadTraces(units.controller, status, wanted),
     ];
 }
@@ -86,8 +87,8 @@ function workloadTraces(
     const workloads = wanted === "controller+worker";
     const isRunning = status.state === "answers" && status.role === "controller";
     return [
-        ...when(isRunning && status.singleNode, "k0s status says single node"),
-        ...when(isRunning && status.workloads !== workloads, `k0s status says workloads=${!workloads}`),
+        ...when(isRunning && status.singleNode, "k0s status reports single node"),
+        ...when(isRunning && status.workloads !== workloads, `k0s status reports workloads=${!workloads}`),
         ...when(
             unit !== undefined && runsWorker(unit) !== workloads,
             `the service k0scontroller is installed ${workloads ? "without" : "with"} --enable-worker`,

@@ -155,13 +155,15 @@ function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | und
     const { status, binary } = host;
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
     return [
-        binary === undefined ? "no k0s program" : `k0s program ${binary.path} (${binary.version ?? "version unknown"})`,
+        binary === undefined ? "no k0s binary" : `k0s binary ${binary.path} (${binary.version ?? "version unknown"})`,
         unit === undefined ? "no service" : `service ${service} is ${unit.active} (${unit.sub})`,
-        status.state === "answers" ? `k0s status says ${status.role}` : `k0s status is silent: ${status.reason}`,
+        status.state === "answers"
+            ? `k0s status reports ${status.role}`
+            : `k0s status is unavailable: ${status.reason}`,
         `CA on the host: ${CA_WORDS[whichCluster(host, cluster.helper)]}`,
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
         node === undefined
-            ? `Node ${nodeName} is not registered by it`
+            ? `Node ${nodeName} is not registered by this host`
             : node.ready
               ? `Node ${nodeName} is Ready`
               : describeNotReady(node),

@@ -18,13 +18,21 @@ export function doubtOf(
     if (host === undefined || !isSilent(targetEtcd)) return undefined;
     if (member !== undefined && isProven(member, host, cluster.helper.etcdClusterId)) return undefined;
     const listed =
-        member === undefined ? "the cluster does not list it as a member" : "its member is not proven healthy";
-    const evidence = [`its etcd does not say which cluster it serves: ${targetEtcd.hangs}`, listed];
+        member === undefined
+            ? "the cluster does not list it as a member"
+            : "its etcd member could not be confirmed healthy";
+    const evidence = [`the host's etcd did not report its cluster ID: ${targetEtcd.hangs}`, listed];
     return {
-        ...refuse("its own etcd does not answer, and may be a cluster of its own", evidence, "second-cluster", true),
+        ...refuse(
+            "the host's etcd does not respond and may belong to a separate cluster",
+            evidence,
+            "second-cluster",
+            true,
+        ),
         advice:
-            "What it holds would be lost. Let its etcd answer (`AllowTcpForwarding` in its sshd_config), or stop it there once it " +
-            "is certain that nothing of it is needed: `systemctl stop k0scontroller`.",
+            "A reset would destroy the host's etcd data. Make its etcd reachable (check " +
+            "`AllowTcpForwarding` in sshd_config), or, if you are certain that the data is not needed, run " +
+            "`systemctl stop k0scontroller` on the host.",
     };
 }
 

@@ -5,9 +5,10 @@ import { removeUnreachableCommand } from "../../model/intent";
 
 function backOrGone(host: string): string {
     return (
-        `Once it answers, run this again. If its machine is gone for good, run \`${removeUnreachableCommand([host])}\`. ` +
-        "The variable takes a comma-separated list of hosts, and works with `pulumi destroy` too. " +
-        'To permit this in future, set `onUnreachable: "remove-from-cluster"` on the component or resource.'
+        "Run again once the host is reachable. If its machine is gone for good, run " +
+        `\`${removeUnreachableCommand([host])}\`. The variable takes a comma-separated list of hosts, and ` +
+        "works with `pulumi destroy` too. To permit this in future, set " +
+        '`onUnreachable: "remove-from-cluster"` on the component or resource.'
     );
 }
 
@@ -27,7 +28,7 @@ export function refuseUnreachable(
     if (host !== undefined || inputs.onUnreachable === "remove-from-cluster") return undefined;
     if (otherHostKey === undefined) {
         return {
-            ...refuse("the host does not answer, and onUnreachable is fail", []),
+            ...refuse('the host is unreachable, and onUnreachable is "fail"', []),
             advice: backOrGone(inputs.host ?? peerAddress),
         };
     }
@@ -38,8 +39,9 @@ export function refuseUnreachable(
         ...refuse(what, [otherHostKey], "living-node", true),
         lookAgainFor: LOOK_AGAIN_FOR_LIFE,
         advice:
-            "If its machine has a new key, set `connection.hostKey` to it (on the machine: `ssh-keygen -lf " +
-            "/etc/ssh/ssh_host_ed25519_key.pub`), run `pulumi up`, and then this again. If another machine has its address, " +
-            '`onUnreachable: "remove-from-cluster"` drains the node and takes it out; its machine is left as it is.',
+            "If the machine has a new key, set `connection.hostKey` to it (on the machine: " +
+            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`), run `pulumi up`, then retry the removal. " +
+            'If another machine now has this address, `onUnreachable: "remove-from-cluster"` drains and ' +
+            "removes the node without resetting its machine.",
     };
 }

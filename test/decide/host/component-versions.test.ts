@@ -63,7 +63,7 @@ const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
     [
         "a plan nobody looked at",
         { plans: [{ name: "autopilot", state: "" }] },
-        /plan autopilot is unfinished \(not looked at yet\)/,
+        /plan autopilot is unfinished \(not processed yet\)/,
     ],
     [
         "a plan that waits",
@@ -87,9 +87,9 @@ const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
     [
         "an MKE at another version",
         { mkeConfig: mkeConfig({ appliedVersion: "v4.2.0" }) },
-        /wants version v4\.2\.1, its status says v4\.2\.0/,
+        /specifies version v4\.2\.1, but its status reports v4\.2\.0/,
     ],
-    ["an MKE in an upgrade, by phase", { mkeConfig: mkeConfig({ phase: "Upgrading" }) }, /MkeConfig says Upgrading/],
+    ["an MKE in an upgrade, by phase", { mkeConfig: mkeConfig({ phase: "Upgrading" }) }, /MkeConfig reports Upgrading/],
     [
         "an MKE in an upgrade, by condition",
         { mkeConfig: mkeConfig({ conditions: [{ type: "UpgradeInProgress", status: "True", message: "2 of 3" }] }) },
@@ -108,7 +108,7 @@ const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
     [
         "a controller left behind by an upgrade",
         { mkeConfig: mkeConfig(), cluster: cluster({ nodes: [labelled("c1", "v4.2.0")] }) },
-        /Node c1 is at MKE v4\.2\.0, MkeConfig wants v4\.2\.1/,
+        /Node c1 is at MKE v4\.2\.0, MkeConfig specifies v4\.2\.1/,
     ],
     [
         "the target left behind by an upgrade",

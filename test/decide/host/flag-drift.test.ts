@@ -94,7 +94,7 @@ describe("flags that somebody took out of a service", () => {
             };
             return repairFor({ ...situation("w1", host, {}), environment: { ...wanted } }).drift;
         };
-        const isOther = ["the environment of its service is not as the program says"];
+        const isOther = ["the environment of the k0s service differs from the program"];
         assert.deepEqual(drift({ environment: "ab" }, undefined), isOther);
         assert.deepEqual(drift({ environment: "ab" }, "cd"), isOther);
         assert.deepEqual(drift({ environment: "ab" }, "ab"), []);
@@ -105,6 +105,6 @@ describe("flags that somebody took out of a service", () => {
     it("are drift in words that hold no value", () => {
         const host = { ...w1, marker: noted(), units: { ...w1.units, worker: unit(without("--profile")) } };
         const { drift, action } = repairFor({ ...situation("w1", host, {}), installFlags: PROGRAM });
-        assert.deepEqual([drift, action], [["flag --profile of its service is not as the program says"], "adopt"]);
+        assert.deepEqual([drift, action], [["flag --profile of the k0s service differs from the program"], "adopt"]);
     });
 });

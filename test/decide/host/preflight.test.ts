@@ -21,10 +21,10 @@ describe("a host that is to become a node", () => {
 
     it("is told everything it lacks at once", () => {
         assert.deepEqual(problems({ cpus: 1, memoryMiB: 999, diskFreeMiB: 4999, cgroupVersion: 1 }), [
-            "CPUs: 1 found, 2 wanted",
-            "memory: 999 MiB found, 1000 MiB wanted",
-            "free disk: 4999 MiB found, 5000 MiB wanted",
-            "cgroup v2 is wanted, found v1",
+            "CPUs: 1 found, 2 required",
+            "memory: 999 MiB found, 1000 MiB required",
+            "free disk: 4999 MiB found, 5000 MiB required",
+            "cgroup v2 is required, found v1",
         ]);
     });
 
@@ -38,7 +38,7 @@ describe("a host that is to become a node", () => {
 
     it("needs cgroup v2 only where a kubelet will run", () => {
         assert.deepEqual(problems({ cgroupVersion: undefined }, {}, "controller+worker"), [
-            "cgroup v2 is wanted, found none",
+            "cgroup v2 is required, found none",
         ]);
         assert.deepEqual(problems({ cgroupVersion: 1 }, {}, "controller"), []);
     });
@@ -49,7 +49,7 @@ describe("a host that is to become a node", () => {
         assert.deepEqual([...found(31), ...found(-31)], []);
         assert.match(
             found(32).join(),
-            /^its clock is 31 s ahead of the API server's, 30 s are allowed \(preflight\.maxClockSkew\): synchronise/,
+            /^its clock is 31 s ahead of the API server's; the limit is 30 s \(preflight\.maxClockSkew\): synchronise/,
         );
         assert.match(found(-7200).join(), /7199 s behind/);
         const slow = { asked: NOW, answered: NOW + 20_000 };

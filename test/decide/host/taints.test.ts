@@ -99,8 +99,8 @@ describe("the taints of a Node", () => {
         const annotations = { [TAINTS_ANNOTATION]: "a:NoSchedule,b:NoSchedule" };
         const w1 = node("w1", { annotations, taints: ["a=9:NoSchedule", THEIRS].map(parseTaint) });
         assert.deepEqual(taintDrift(w1, ["a=1:NoSchedule", "b:NoSchedule", "never-set:NoSchedule"]), [
-            "taint a:NoSchedule of Node w1 is not as the program says",
-            "taint b:NoSchedule of Node w1 is not as the program says",
+            "taint a:NoSchedule of Node w1 differs from the program",
+            "taint b:NoSchedule of Node w1 differs from the program",
         ]);
         assert.deepEqual(taintDrift(node("w1"), ["a:NoSchedule"]), []);
         assert.deepEqual(taintDrift(undefined, ["a:NoSchedule"]), []);

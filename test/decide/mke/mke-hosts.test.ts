@@ -114,7 +114,7 @@ describe("the host's entry in MkeConfig", () => {
             /no role for a controller/,
         ],
         ["has another role", [entry("10.0.0.3", "worker")], inputs(), "refuse", /lists 10\.0\.0\.3 with role "worker"/],
-        ["has no key file to go by", [], inputs(), "refuse", /which key file/],
+        ["has no key file to go by", [], inputs(), "refuse", /specifies an SSH key path/],
     ];
     for (const [what, hosts, given, kind, why] of nothingOrRefused) {
         it(`${what}: ${kind}`, () => {

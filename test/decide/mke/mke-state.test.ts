@@ -59,7 +59,7 @@ describe("what of MKE has not come to rest", () => {
         [
             "an operator that has not looked",
             [mkeConfig({ generation: 2, observedGeneration: 1 }), []],
-            /operator has not looked/,
+            /operator has not reconciled/,
         ],
         [
             "an MkeConfig that is not Ready",
@@ -74,10 +74,10 @@ describe("what of MKE has not come to rest", () => {
         [
             "a workload that was not looked at",
             [mkeConfig(), [workload("a", { generation: 2 })]],
-            /mke\/a was not looked at/,
+            /mke\/a has not been reconciled/,
         ],
         ["too few updated", [mkeConfig(), [workload("a", { updated: 1 })]], /mke\/a has 1 of 2 replicas updated/],
-        ["old ones left", [mkeConfig(), [workload("a", { replicas: 3 })]], /3 in all/],
+        ["old ones left", [mkeConfig(), [workload("a", { replicas: 3 })]], /3 in total/],
         ["one that is not ready", [mkeConfig(), [workload("a", { ready: 1 })]], /1 ready/],
     ];
     for (const [what, given, words] of open) {

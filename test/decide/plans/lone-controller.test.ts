@@ -40,14 +40,14 @@ describe("a controller that nobody else can speak for", () => {
     const otherCa: HostFacts = { ...STOPPED, ca: { pki: "sha256:other", kubelet: undefined, unreadable: false } };
     const others: HostFacts = { ...STOPPED, k0sctlLock: { holder: "somebody", ageSeconds: 1 } };
     for (const [what, host, why] of [
-        ["another machine", { ...STOPPED, machineId: "other" }, /another machine/],
+        ["another machine", { ...STOPPED, machineId: "other" }, /machine ID \(other\) differs/],
         ["no mark", withoutMark, /mark/],
         ["the mark of another resource", marked({ token: "other" }), /mark/],
         ["the mark of another cluster", marked({ clusterId: "other" }), /mark/],
         ["no service", withoutUnit, /not installed/],
         ["another CA", otherCa, /CA/],
         ["no database", withData({ etcdDatabase: false }, STOPPED), /new cluster with the same CA/],
-        ["its database elsewhere", withData(ELSEWHERE, STOPPED), /keeps its data in \/srv\/etcd/],
+        ["its database elsewhere", withData(ELSEWHERE, STOPPED), /places the etcd data in \/srv\/etcd/],
         [
             "a k0s.yaml that cannot be read",
             withData({ ...ELSEWHERE, etcdDirectories: undefined }, STOPPED),
@@ -55,7 +55,7 @@ describe("a controller that nobody else can speak for", () => {
         ],
         ["the database of another member", withData({ etcdIds: { memberId: 1n, clusterId: 2n } }, STOPPED), /member 1/],
         ["k0sctl at work", others, /k0sctl/],
-        ["a k0s that runs and has no majority", RUNNING, /cannot be used/],
+        ["a k0s that runs and has no majority", RUNNING, /cluster is unavailable/],
     ] as const) {
         it(`is not started with ${what}`, () => {
             const plan = planLoneStart(host, KNOWN);
@@ -104,7 +104,11 @@ describe("the end of a cluster", () => {
         ];
         assert.deepEqual(
             refusals.map((plan) => plan.kind === "refuse" && plan.what),
-            ["it is not the only etcd member", "the machine is not ours", "the last controller does not answer"],
+            [
+                "it is not the only etcd member",
+                "the machine is not owned by this resource",
+                "the last controller is unreachable",
+            ],
         );
     });
 });

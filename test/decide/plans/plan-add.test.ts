@@ -37,7 +37,7 @@ describe("planning an add", () => {
         const required = { inputs: { ...inputs, adopt: "required" }, isNew: true } as const;
         for (const situation of [controller(required), worker(required)]) {
             const { what, advice } = refused(planAdd(situation));
-            assert.match(what, /no node of this cluster yet, and adopt is required/);
+            assert.match(what, /not a node of this cluster yet, and adopt is "required"/);
             assert.match(advice ?? "", /adopt: "unmarked"/);
         }
         const host = { ...controllerHost("c3"), marker: undefined };
@@ -97,7 +97,7 @@ describe("planning an add", () => {
         const host = controllerHost("c3", { ca: { pki: "sha256:other", kubelet: undefined, unreadable: false } });
         const targetEtcd = { clusterId: 1n, memberIds: [1n] };
         const refusal = refused(planAdd(controller({ host, cluster: twoControllers, targetEtcd })));
-        assert.match(refusal.what, /^scenario 5 .*: report, fail$/);
+        assert.match(refusal.what, /^scenario 5 .*: cannot add the node in this state$/);
         assert.equal(refusal.topic, "foreign-cluster");
     });
 
@@ -112,7 +112,7 @@ describe("planning an add", () => {
 
     it("refuses a wiped host whose member still counts, and names scenario, verdict and evidence", () => {
         const refusal = refused(planAdd(controller({ cluster: cluster() })));
-        assert.equal(refusal.what, "scenario 1 (Clean host), VerdictHealthy: report, fail");
+        assert.equal(refusal.what, "scenario 1 (Clean host), VerdictHealthy: cannot add the node in this state");
         assert.equal(refusal.topic, "member-on-wiped-host");
         assert.ok(refusal.evidence.includes("etcd lists a voter c3 at 10.0.0.3 (f03)"));
     });
@@ -171,13 +171,13 @@ describe("planning an add", () => {
         for (const hostName of ["my_host", "", "w1/../../leases/x", "w1."]) {
             const host = blankHost("w1", { hostName });
             const { what, advice } = refused(planAdd(worker({ host, nodeName: hostName })));
-            assert.match(what, /^the host is called ".*", which Kubernetes takes for no name$/);
+            assert.match(what, /^the name ".*" is not a valid Kubernetes node name$/);
             assert.match(advice ?? "", /hostnamectl set-hostname/);
             assert.equal(added(worker({ host, nodeName: "w1" })).steps.kind, "join");
             const named = { host: blankHost("c3", { hostName }), nodeName: "c3" };
             assert.match(
                 refused(planAdd(controller(named))).what,
-                /no name$/,
+                /not a valid Kubernetes node name$/,
                 "its EtcdMember is called as the host is",
             );
         }
@@ -191,10 +191,13 @@ describe("planning an add", () => {
             nodes: [...twoControllers.nodes, node("w7", change)],
         });
         const refusal = refused(planAdd(worker({ host, cluster: facts({}) })));
-        assert.equal(refusal.what, "its machine id is also that of w7: one is a copy of the other's disk");
+        assert.equal(refusal.what, "the host has the same machine ID as w7: their disks were probably cloned");
         assert.deepEqual([refusal.topic, refusal.lookAgain], ["other-machine", true]);
         const { machineId } = host;
-        assert.match(refused(planAdd(worker({ host, cluster: facts({ ready: false }, { machineId }) }))).what, /copy/);
+        assert.match(
+            refused(planAdd(worker({ host, cluster: facts({ ready: false }, { machineId }) }))).what,
+            /cloned/,
+        );
         // The same machine, which had another name before.
         const moved = [facts({ ready: false }), facts({ addresses: host.addresses })];
         for (const cluster of moved) assert.equal(added(worker({ host, cluster })).steps.kind, "join");

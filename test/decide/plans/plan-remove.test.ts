@@ -156,7 +156,7 @@ describe("planning a removal", () => {
             const elsewhere = withNode({ addresses: ["10.9.9.9"] });
             const plan = removed(worker({ cluster: elsewhere }));
             assert.deepEqual([plan.steps.machine, plan.node, plan.lookAgain], ["none", undefined, true]);
-            assert.ok(plan.notes.includes("Node w1 stays registered: `kubectl delete node w1` takes it away"));
+            assert.ok(plan.notes.includes("Node w1 stays registered: run `kubectl delete node w1` to remove it"));
             assert.equal(removed(worker({ cluster: { ...elsewhere, heartbeats: {} } })).node?.name, "w1");
         });
     });
@@ -167,7 +167,7 @@ describe("planning a removal", () => {
         assert.equal(plan.touchesHost, false);
         assert.equal(plan.steps.machine, "none");
         assert.equal(plan.steps.leave, "leave");
-        assert.match(plan.notes.join(), /nothing is done on 10\.0\.0\.3/);
+        assert.match(plan.notes.join(), /no changes are made on 10\.0\.0\.3/);
     });
 
     it("leaves a node alone that its replacement of this process has claimed", () => {

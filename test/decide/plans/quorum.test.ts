@@ -71,14 +71,14 @@ describe("quorum", () => {
                 mayRemove({ ...live, voters: 1, healthy: 1 }),
                 /`onLastController: "reset"`.* add another controller first/,
             ],
-            [mayRemove({ ...live, healthy: 2 }), /bring the controllers back .* remove those/],
-            [mayRemove({ ...live, healthy: 1, targetHealthy: false }), /bring a controller back .* backup/],
+            [mayRemove({ ...live, healthy: 2 }), /recover the unhealthy controllers .* remove those/],
+            [mayRemove({ ...live, healthy: 1, targetHealthy: false }), /recover an unhealthy controller .* backup/],
             [mayRemove({ ...live, minControllers: 3 }), /lower `cluster\.minControllers`/],
-            [mayRemove({ ...live, healthy: 2, minControllers: 2 }), /bring .* lower `cluster\.minControllers`/],
+            [mayRemove({ ...live, healthy: 2, minControllers: 2 }), /recover .* lower `cluster\.minControllers`/],
             [mayAdd({ ...joining, maxControllers: 3 }), /raise `cluster\.maxControllers`/],
-            [mayAdd({ ...joining, healthy: 2 }), /bring the controllers back/],
-            [mayAdd({ ...joining, learners: 1 }), /Wait until it votes/],
-            [mayAdd({ ...joining, unstarted: 1 }), /taken out of etcd first/],
+            [mayAdd({ ...joining, healthy: 2 }), /recover the unhealthy controllers/],
+            [mayAdd({ ...joining, learners: 1 }), /Wait until the member becomes a voter/],
+            [mayAdd({ ...joining, unstarted: 1 }), /remove it from etcd first/],
         ] as const) {
             assert.match(permission.ok ? "allowed" : permission.advice, advice, why(permission));
         }

@@ -50,10 +50,7 @@ describe("planning a rebuild", () => {
         });
         assert.equal(rebuild(keeping([])).kind, "remove");
         const refusal = refused(rebuild(keeping(["/srv/etcd"])));
-        assert.match(
-            refusal.what,
-            /^it cannot be rebuilt: its k0s\.yaml says that its etcd keeps its data in \/srv\/etcd$/,
-        );
+        assert.match(refusal.what, /^it cannot be rebuilt: its k0s\.yaml places the etcd data in \/srv\/etcd$/);
         assert.match(refusal.advice ?? "", /systemctl start k0scontroller/);
         assert.match(refused(rebuild(keeping(undefined))).what, /k0s\.yaml cannot be read/);
         const blank = { ...blankHost("c3").data, etcdDirectories: ["/srv/etcd"] };

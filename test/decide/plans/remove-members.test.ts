@@ -83,7 +83,12 @@ describe("removing a controller by its member", () => {
                 const refusal = refused(planRemove(situation(state, [one], [])));
                 assert.equal(refusal.topic, "member-without-cr");
                 assert.equal(refusal.lookAgain, true);
-                assert.match(refusal.what, new RegExp(`scenario ${scenario} .*VerdictHazardCRMissing: report, fail`));
+                assert.match(
+                    refusal.what,
+                    new RegExp(
+                        `scenario ${scenario} .*VerdictHazardCRMissing: cannot remove the node in this state; .* no EtcdMember object$`,
+                    ),
+                );
                 const ours = situation(state, [one], [], { record: record("add", { baseline: ["f01", "f02"] }) });
                 const plan = removed(ours);
                 assert.deepEqual(
@@ -113,7 +118,7 @@ describe("removing a controller by its member", () => {
         it(`scenario ${scenario}: a newer member at its address is not the one in state, but the one that is there`, () => {
             const plan = removed(situation(state, [again], [etcdMember("c3", { memberId: 7n })]));
             assert.equal(plan.member?.id, 7n);
-            assert.ok(plan.verdict?.evidence.some((line) => line.includes("not f03 as in state")));
+            assert.ok(plan.verdict?.evidence.some((line) => line.includes("not f03 as recorded in state")));
         });
     }
 

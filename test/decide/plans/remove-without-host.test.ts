@@ -83,8 +83,14 @@ describe("removing without the host", () => {
             for (const [change, words] of [
                 [{}, /the node is alive: the kubelet of Node c3 renews its Lease$/],
                 [{ heartbeats: ended }, /the node is alive: its etcd member c3 is healthy$/],
-                [{ heartbeats: ended, members: dead.members }, /the node may be alive: it is not certain yet/],
-                [{ heartbeats: {}, members: dead.members }, /the node may be alive: it is not certain yet/],
+                [
+                    { heartbeats: ended, members: dead.members },
+                    /the node may be alive: the kubelet of Node \w+ is not yet confirmed to have stopped/,
+                ],
+                [
+                    { heartbeats: {}, members: dead.members },
+                    /the node may be alive: the kubelet of Node \w+ is not yet confirmed to have stopped/,
+                ],
                 [{ ...dead, heartbeats: { c3: NOW - 59_000 } }, /the node may be alive/],
             ] as const) {
                 const refusal = refused(key(change));
@@ -128,7 +134,7 @@ describe("removing without the host", () => {
         const plan = removed(leaving({ host: blankHost("c3", { machineId: "new" }), cluster: dead }));
         assert.equal(plan.touchesHost, false);
         assert.equal(plan.member?.id, memberId("c3"));
-        assert.match(plan.notes.join(), /another machine now/);
+        assert.match(plan.notes.join(), /now a different machine/);
     });
 
     it("knows the Node of the machine that came after, which has what goes by the address", () => {

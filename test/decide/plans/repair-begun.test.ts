@@ -56,7 +56,7 @@ describe("repair after an operation of ours that did not end", () => {
 
     it("forgets a removal that has changed nothing yet", () => {
         const repair = repairFor(situation("c3", marked(c3, "remove"), {}));
-        assert.deepEqual(repair.drift, ["an earlier operation of ours on it (remove) was interrupted"]);
+        assert.deepEqual(repair.drift, ["an earlier operation on this node (remove) was interrupted"]);
         assert.equal(repair.action, "adopt");
     });
 

@@ -53,7 +53,7 @@ const CASES: readonly Case[] = [
         "w1",
         { ...w1, status: starting },
         {},
-        ["k0s does not answer, although k0sworker is started"],
+        ["k0s does not respond, although k0sworker is started"],
     ],
     [
         "wait-ready",
@@ -61,7 +61,7 @@ const CASES: readonly Case[] = [
         "c3",
         { ...c3, status: starting },
         {},
-        ["k0s does not answer, although k0scontroller is started"],
+        ["k0s does not respond, although k0scontroller is started"],
     ],
     ["rebuild", "the service is gone", "w1", { ...stopped(w1), ...noUnit }, {}, ["the k0s service is gone"]],
     ["rebuild", "the host is wiped", "w1", blankHost("w1"), {}, ["k0s is not installed"]],
@@ -96,17 +96,10 @@ const CASES: readonly Case[] = [
         "c3",
         c3,
         withoutC3,
-        ["it was removed from etcd by somebody else, and its EtcdMember object is out of date"],
+        ["it was removed from etcd outside pulumi-mke, and its EtcdMember object is out of date"],
     ],
     ["fail", "somebody asked it to leave", "c3", c3, objects({ leave: true }), ["it was asked to leave etcd"]],
-    [
-        "fail",
-        "it has no EtcdMember",
-        "c3",
-        c3,
-        twoObjects,
-        ["etcd has it as a member, but there is no EtcdMember object for it"],
-    ],
+    ["fail", "it has no EtcdMember", "c3", c3, twoObjects, ["it is an etcd member, but has no EtcdMember object"]],
     [
         "fail",
         "it is stopped and was removed from outside",
@@ -115,7 +108,7 @@ const CASES: readonly Case[] = [
         withoutC3,
         [
             "k0scontroller is not running",
-            "it was removed from etcd by somebody else, and its EtcdMember object is out of date",
+            "it was removed from etcd outside pulumi-mke, and its EtcdMember object is out of date",
         ],
     ],
     [
@@ -124,7 +117,7 @@ const CASES: readonly Case[] = [
         "w1",
         blankHost("w1", { binary: BINARY, units: { controller: undefined, worker: unit([]) } }),
         {},
-        ["k0s is on the host, but no cluster's CA can be found there"],
+        ["k0s is present on the host, but no cluster CA was found"],
     ],
     [
         "fail",
@@ -132,7 +125,7 @@ const CASES: readonly Case[] = [
         "w1",
         { ...w1, machineId: "x" },
         {},
-        ["the host is another machine than the one in state"],
+        ["the host's machine ID differs from the one in state"],
     ],
     [
         "fail",
@@ -142,14 +135,14 @@ const CASES: readonly Case[] = [
         {},
         ["the host belongs to another cluster"],
     ],
-    ["adopt", "the marker is gone", "w1", { ...w1, marker: undefined }, {}, ["the host does not carry our marker"]],
+    ["adopt", "the marker is gone", "w1", { ...w1, marker: undefined }, {}, ["the host has no ownership marker"]],
     [
         "adopt",
         "the Node lost its mark",
         "w1",
         w1,
         { nodes: [...others, node("w1")] },
-        ["Node w1 does not carry our mark"],
+        ["Node w1 has no owner annotation"],
     ],
     [
         "adopt",
@@ -157,7 +150,7 @@ const CASES: readonly Case[] = [
         "w1",
         { ...w1, marker: marker("w1", "worker", { token: "newer" }) },
         {},
-        ["the node is marked with another token than the one in state"],
+        ["the node's ownership token differs from the one in state"],
     ],
     [
         "fail",
@@ -173,7 +166,7 @@ const CASES: readonly Case[] = [
         "w1",
         { ...stopped(w1), marker: undefined },
         {},
-        ["k0sworker is not running", "the host does not carry our marker"],
+        ["k0sworker is not running", "the host has no ownership marker"],
     ],
 ];
 
@@ -191,7 +184,7 @@ describe("repair", () => {
         const repair = repairFor({ ...situation("c3", c3, {}), targetEtcd });
         assert.equal(repair.action, "fail");
         assert.equal(repair.topic, "second-cluster");
-        assert.equal(repair.drift[0], "the host's etcd is a cluster of its own");
+        assert.equal(repair.drift[0], "the host's etcd belongs to a separate cluster");
     });
 
     it("never starts a controller that etcd does not list", () => {
@@ -221,7 +214,7 @@ describe("repair", () => {
         const annotations = { [OWNER_ANNOTATION]: OWNER, [CORDON_ANNOTATION]: "operation-1" };
         const marked = repairFor(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
         assert.deepEqual([marked.action, marked.uncordon], ["adopt", true]);
-        assert.deepEqual(marked.drift, ["Node w1 carries the mark of a cordon of ours that is no more"]);
+        assert.deepEqual(marked.drift, ["Node w1 has a stale pulumi-mke cordon annotation"]);
     });
 
     it("plans to redirect a worker that is down and uses a removed controller", () => {
@@ -243,7 +236,7 @@ describe("repair", () => {
     describe("of a machine that was renamed", () => {
         const renamed = (host: HostFacts, change: Partial<ClusterFacts>, name: "w1" | "c3" = "w1") =>
             repairFor(situation(name, { ...host, hostName: "Other" }, change));
-        const WORDS = (name: string) => `the machine is called other now, and its Node is ${name}`;
+        const WORDS = (name: string) => `the machine was renamed to other, but its Node is ${name}`;
 
         it("fails at once and says so, whatever its k0s does", () => {
             for (const age of [1000, 90_000]) {
@@ -291,12 +284,24 @@ describe("repair", () => {
 
         it("fails while the old one is alive, names `triggers`, and is looked at again for a minute", () => {
             for (const [name, change, words] of [
-                ["w1", {}, /the old one is alive: the kubelet of Node w1 renews its Lease/],
-                ["c3", { nodes: others }, /the old one is alive: its etcd member c3 is healthy/],
-                ["w1", { heartbeats: { w1: NOW - 21_000 } }, /the old one may be alive: it is not certain yet/],
-                ["w1", { heartbeats: {} }, /the old one may be alive: it is not certain yet/],
-                ["w1", { nodes: [...others, annotated("w1", { machineId: "" })] }, /the old one is alive: the kubelet/],
-                ["w1", { ...notReady("w1", 1), heartbeats: { w1: NOW - 59_000 } }, /the old one may be alive/],
+                ["w1", {}, /the previous machine is alive: the kubelet of Node w1 renews its Lease/],
+                ["c3", { nodes: others }, /the previous machine is alive: its etcd member c3 is healthy/],
+                [
+                    "w1",
+                    { heartbeats: { w1: NOW - 21_000 } },
+                    /the previous machine may be alive: the kubelet of Node \w+ is not yet confirmed to have stopped/,
+                ],
+                [
+                    "w1",
+                    { heartbeats: {} },
+                    /the previous machine may be alive: the kubelet of Node \w+ is not yet confirmed to have stopped/,
+                ],
+                [
+                    "w1",
+                    { nodes: [...others, annotated("w1", { machineId: "" })] },
+                    /the previous machine is alive: the kubelet/,
+                ],
+                ["w1", { ...notReady("w1", 1), heartbeats: { w1: NOW - 59_000 } }, /the previous machine may be alive/],
             ] as const) {
                 const { action, topic, drift, advice, lookAgain, lookAgainFor } = elsewhere(name, change);
                 assert.deepEqual([action, topic, lookAgain, lookAgainFor], ["fail", "living-node", true, 60]);

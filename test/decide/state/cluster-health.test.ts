@@ -64,7 +64,7 @@ describe("the health of a cluster", () => {
     it("stops at a ghost, with its address and ID", () => {
         const ghost = member("c9", { peerHosts: ["10.0.0.99"] });
         assert.deepEqual(problems({ members: [...two, ghost] }), [
-            ["etcd member c9 at 10.0.0.99 (f09) belongs to no known controller: a ghost", false, "ghost-member"],
+            ["etcd member c9 at 10.0.0.99 (f09) belongs to no known controller: a ghost member", false, "ghost-member"],
         ]);
     });
 
@@ -81,7 +81,7 @@ describe("the health of a cluster", () => {
     it("stops at members that are unstarted, learners, unhealthy or not proven healthy", () => {
         const found = (change: object) => problems({ members: [...two, member("c3", change)] });
         assert.deepEqual(found({ name: "" }), [
-            ["etcd member without a name at 10.0.0.3 (f03) was added and never started", false, "ghost-member"],
+            ["etcd member <unnamed> at 10.0.0.3 (f03) was added and never started", false, "ghost-member"],
         ]);
         assert.deepEqual(found({ learner: true }), [
             ["etcd member c3 at 10.0.0.3 (f03) is a learner", false, "unhealthy-bystander"],
@@ -90,7 +90,7 @@ describe("the health of a cluster", () => {
             ["etcd member c3 at 10.0.0.3 (f03) is not healthy", false, "unhealthy-bystander"],
         ]);
         assert.deepEqual(found({ health: "unknown" }), [
-            ["etcd member c3 at 10.0.0.3 (f03) was not proven healthy", false, "unhealthy-bystander"],
+            ["etcd member c3 at 10.0.0.3 (f03) could not be confirmed healthy", false, "unhealthy-bystander"],
         ]);
     });
 
@@ -127,7 +127,7 @@ describe("the health of a cluster", () => {
 
     it("stops at controllers of different versions, but not at a ControlNode of one that left", () => {
         const old = { k0sVersion: "v1.35.4+k0s.0" };
-        const what = "controller c2 runs k0s v1.35.4+k0s.0, c1 v1.36.3+k0s.2";
+        const what = "controller c2 runs k0s v1.35.4+k0s.0, but c1 runs v1.36.3+k0s.2";
         assert.deepEqual(problems({ controlNodes: [controlNode("c2", old)] }), [[what, false, "version-mismatch"]]);
         assert.deepEqual(problems({ controlNodes: [controlNode("c9", old)] }), []);
     });

@@ -187,7 +187,7 @@ describe("etcd verdicts", () => {
     it("says what it saw, with addresses and IDs", () => {
         assert.deepEqual(verdict([member("c3")], [etcdMember("c3", { leave: true, annotations: asked })]).evidence, [
             "etcd lists a voter c3 at 10.0.0.3 (f03)",
-            "EtcdMember c3 has member ID f03 at 10.0.0.3, Joined=True, leave asked for, annotated as left with f03",
+            "EtcdMember c3 has member ID f03 at 10.0.0.3, Joined=True, leave requested, leave annotation for member f03",
         ]);
     });
 });

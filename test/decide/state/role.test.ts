@@ -64,7 +64,12 @@ describe("role check", () => {
         ["controller+worker", "a controller without worker", stopped(plain), /: use role: "controller" for it/],
         ["controller", "a worker", workerHost("w1"), /use MkeWorkerNode for it/],
         ["worker", "etcd data without a service", etcdLeft, undefined],
-        ["controller+worker", "a single node", single, /^A single node .*can be no node of a cluster of several/],
+        [
+            "controller+worker",
+            "a single node",
+            single,
+            /^A single-node installation .*cannot be part of a multi-node cluster/,
+        ],
         [
             "controller",
             "a worker that runs without a unit",
@@ -86,7 +91,7 @@ describe("role check", () => {
         assert.deepEqual(verdict, {
             ok: false,
             why: "the resource is a worker, the host is not",
-            evidence: ["etcd lists member without a name at 10.0.0.3 (f03)"],
+            evidence: ["etcd lists member <unnamed> at 10.0.0.3 (f03)"],
         });
     });
 });

@@ -69,7 +69,7 @@ describe("the member at the node's address", () => {
         const cluster = { ...elsewhere, etcdMembers: twoControllers.etcdMembers };
         assert.match(
             refused(planRemove(begun({ host: undefined, cluster }))).what,
-            /c3 at 10\.9\.9\.9 .* may be this node's/,
+            /c3 at 10\.9\.9\.9 .* may belong to this node/,
         );
     });
 

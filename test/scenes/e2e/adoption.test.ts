@@ -57,8 +57,8 @@ describeEngine("a cluster that is there already", (start) => {
         };
         const failure = await engine.up(program, { continueOnError: true }).then(() => "", String);
         assert.match(failure, /the resource is a controller\+worker, the host is not[^]*runbook\.md#wrong-role/);
-        assert.match(failure, /it carries no mark of an owner, and adopt is never/);
-        assert.match(failure, /the host is no node of this cluster yet, and adopt is required/);
+        assert.match(failure, /it has no ownership marker, and adopt is "never"/);
+        assert.match(failure, /the host is not a node of this cluster yet, and adopt is "required"/);
         assert.match(failure, /this machine is Node worker-7, not w2[^]*nodeName: "worker-7"/);
         assert.deepEqual(writesIn(sim), []);
         assert.deepEqual(inventory(scene), before);
@@ -78,7 +78,7 @@ describeEngine("a node of another stack", (start) => {
             const began = sim.events.length;
             await assert.rejects(
                 engine.up(program(["c2"], ["w1"]), { continueOnError: true }),
-                /it belongs to organization\/mke\/other\/c2, and adopt is unmarked[^]*runbook\.md#other-owner/,
+                /it belongs to organization\/mke\/other\/c2, and adopt is "unmarked"[^]*runbook\.md#other-owner/,
             );
             assert.deepEqual(writesIn(sim, began), []);
             await engine.up(program(["c2"], ["w1"], { adopt: "takeOver" }));

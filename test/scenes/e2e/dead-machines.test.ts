@@ -35,11 +35,13 @@ describeEngine("dead machines and one pulumi up", (start) => {
 
         await outage.powerOff("c7");
         const renamed = { controllers: { ...ABC, d: "c6", f: "c8" }, workers };
-        await asAdvised(await outage.refuses(renamed, /adding needs all of them/), () => outage.reaches(renamed));
+        await asAdvised(await outage.refuses(renamed, /all must be healthy to add a controller/), () =>
+            outage.reaches(renamed),
+        );
 
         await outage.powerOff("w2");
         const shrunk = { ...renamed, workers: {} };
-        await asAdvised(await outage.refuses(shrunk, /onUnreachable is fail/), () => outage.reaches(shrunk));
+        await asAdvised(await outage.refuses(shrunk, /onUnreachable is "fail"/), () => outage.reaches(shrunk));
     });
 
     it("does not remove a protected predecessor until the option is dropped @long", async () => {

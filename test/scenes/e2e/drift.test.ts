@@ -54,7 +54,7 @@ const REPAIRED: Readonly<Record<Name, Drift>> = {
 const NOT_REPAIRED: Readonly<Partial<Record<Name, Drift>>> = {
     c3: {
         happens: removeFromOutside,
-        drift: "it was removed from etcd by somebody else, and its EtcdMember object is out of date",
+        drift: "it was removed from etcd outside pulumi-mke, and its EtcdMember object is out of date",
         error: /runbook\.md#removed-out-of-band/,
     },
     w1: {

@@ -5,7 +5,7 @@ import { describeEngine, type Scene, writesIn } from "./scene";
 
 /** A fingerprint of no host here. */
 const OLD_KEY = "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-const OTHER_MACHINE = "the host is another machine than the one in state";
+const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 describeEngine("a controller's disk wiped behind Pulumi's back, its host key another one", (start) => {
     it("is rebuilt through the survivors after a refresh, and left alone without one", async () => {

@@ -66,7 +66,7 @@ describeEngine("other settings for nodes that run", (start) => {
         takeOut();
         await engine.refresh();
         const { drift } = await engine.outputsOf("w1");
-        assert.deepEqual(drift, ["flag --profile of its service is not as the program says"]);
+        assert.deepEqual(drift, ["flag --profile of the k0s service differs from the program"]);
         assert.deepEqual((await engine.up(wanted)).changes, { same: 1, update: 1 });
         assert.ok(units.installed?.args.includes("--profile=large"));
         assert.deepEqual(await engine.refresh(), { same: 2 });
@@ -101,7 +101,7 @@ describeEngine("other settings for nodes that run", (start) => {
         taintByHand(sim, [THEIRS]);
         await engine.refresh();
         const { drift } = await engine.outputsOf("w1");
-        assert.deepEqual(drift, ["taint a:NoSchedule of Node w1 is not as the program says"]);
+        assert.deepEqual(drift, ["taint a:NoSchedule of Node w1 differs from the program"]);
         await engine.up(program({ installFlags: ["--enable-cloud-provider"], taints: ["a:NoSchedule"] }));
         assert.deepEqual(taintsOf(sim), [THEIRS, OURS]);
 

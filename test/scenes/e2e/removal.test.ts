@@ -52,7 +52,7 @@ describeEngine("controllers removed from the program", (start) => {
         const began = sim.events.length;
         await assert.rejects(
             engine.up(controllers(scene, ["c1", "c2"], all)),
-            /c3 .*cannot be removed: 2 of 3 voting members are healthy: without this one etcd would lose its quorum/,
+            /c3 .*cannot be removed: 2 of 3 voting members are healthy: without this member etcd would lose its quorum/,
         );
         assert.deepEqual(writesIn(sim, began), []);
         assert.deepEqual(apiWrites(scene, began), []);

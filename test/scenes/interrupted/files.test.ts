@@ -74,13 +74,13 @@ describe("files of the program", function () {
         const drifted = await world.refresh("w1", { id, outs });
         assert.deepEqual(
             drifted["drift"],
-            [KEY, "/opt/b"].map((path) => `file ${path} is not as the program says`),
+            [KEY, "/opt/b"].map((path) => `file ${path} differs from the program`),
         );
         const repaired = await world.update("w1", id, drifted, given);
         assert.deepEqual([KEY, "/opt/b"].map(onHost), ["one", "b"]);
         world.sim.find("w1").files.own(KEY, { user: "root", group: "root", mode: 0o644 });
         const opened = await world.refresh("w1", { id, outs: repaired });
-        assert.deepEqual(opened["drift"], [`file ${KEY} is not as the program says`]);
+        assert.deepEqual(opened["drift"], [`file ${KEY} differs from the program`]);
         await world.update("w1", id, opened, given);
         assert.equal(world.sim.find("w1").files.mode(KEY), 0o600);
         assert.deepEqual((await world.refresh("w1", { id, outs: repaired }))["drift"], []);

@@ -113,7 +113,7 @@ describe("while somebody else works on a cluster", function () {
                 await refusedWithout(
                     begin,
                     "lock-held",
-                    /k0sctl works on this host \(admin@laptop:4711\)[^]*end it there/,
+                    /k0sctl is running against this host \(admin@laptop:4711\)[^]*or stop it/,
                 );
                 files.remove("/run/lock/k0sctl");
                 await begin();

@@ -7,7 +7,7 @@ import { parseKey } from "../../world/sim/servers/ssh-server";
 import { LOOKING } from "../../world/support/looking";
 import { linesOf, World } from "../../world/support/interruption";
 
-const OTHER_MACHINE = "the host is another machine than the one in state";
+const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 describe("a node that was lost behind our back", function () {
     this.timeout("10m");
@@ -128,7 +128,7 @@ describe("a node that was lost behind our back", function () {
         [
             "decision",
             (host) => host.files.write("/run/lock/k0sctl", "3 admin@laptop:4711"),
-            /^deciding on .*: k0sctl works/,
+            /^deciding on .*: k0sctl is running/,
         ],
         ["check", (host) => Object.assign(host.options, { clockSkew: -600 }), /^pre-flight on .*: its clock is/],
     ];
@@ -186,7 +186,7 @@ describe("a node that was lost behind our back", function () {
             const before = writes();
             await assert.rejects(
                 world.update("c3", made.id, outs),
-                /it cannot be rebuilt: .* keeps its data in \/srv\/etcd\n[^]*systemctl start k0scontroller[^]*runbook/,
+                /it cannot be rebuilt: .* places the etcd data in \/srv\/etcd\n[^]*systemctl start k0scontroller[^]*runbook/,
             );
             assert.deepEqual(writes(), before);
             host.files.remove("/etc/k0s/k0s.yaml");
@@ -234,7 +234,7 @@ describe("a node that was lost behind our back", function () {
             await world.rest();
             const outs = await world.refresh("w1", made);
             const before = writes();
-            await assert.rejects(world.update("w1", made.id, outs), /another machine/);
+            await assert.rejects(world.update("w1", made.id, outs), /machine ID differs/);
             assert.deepEqual(writes(), before);
         });
     });

@@ -91,7 +91,7 @@ describe("a change of k0s settings", function () {
         const drifted = await world.refresh("w1", { id: made.id, outs });
         assert.deepEqual(settings(drifted), [
             "degraded",
-            ["the environment of its service is not as the program says"],
+            ["the environment of the k0s service differs from the program"],
         ]);
         const found = await world.update("w1", made.id, drifted, given);
         assert.deepEqual([settings(found), invocation("w1") === second], [["ready", []], false]);

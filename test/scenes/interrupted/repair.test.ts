@@ -50,8 +50,8 @@ describe("a node in state", function () {
         assert.equal(isCordoned(), true);
         const outs = await world.refresh("w1", made);
         assert.deepEqual(outs["drift"], [
-            "an earlier operation of ours on it (remove) was interrupted",
-            "Node w1 is still cordoned by an operation of ours that was interrupted",
+            "an earlier operation on this node (remove) was interrupted",
+            "Node w1 is still cordoned by an interrupted pulumi-mke operation",
         ]);
         const found = await world.update("w1", made.id, outs);
         assert.equal(isCordoned(), false);

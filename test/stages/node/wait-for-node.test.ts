@@ -56,7 +56,7 @@ describe("waiting for the Node", () => {
             await assert.rejects(wait(joining(registered, { hostFacts }), 60), (error: Error) => {
                 assert.ok(error instanceof RefusedError);
                 assert.equal(error.topic, "renamed-machine");
-                assert.match(error.message, /the machine is called other now, and its Node is w1\n.*set-hostname w1/);
+                assert.match(error.message, /the machine was renamed to other, but its Node is w1\n.*set-hostname w1/);
                 return true;
             });
         }

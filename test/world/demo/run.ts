@@ -7,8 +7,8 @@ import { Scene, UnexpectedError } from "./scene";
 import { Show } from "./show";
 
 const REFUSAL = [
-    "cannot be removed: 2 of 3 voting members are healthy: without this one etcd would lose its quorum",
-    "health unhealthy",
+    "cannot be removed: 2 of 3 voting members are healthy: without this member etcd would lose its quorum",
+    "): unhealthy",
     "Nothing was changed.",
     "Runbook: docs/runbook.md#quorum",
 ];

@@ -9,7 +9,7 @@ import { type Watched, watched } from "./watch";
 
 const ALL = [c1, c2, c3];
 const WANTED = { controllers: [c2, c3] };
-const OTHER_MACHINE = "the host is another machine than the one in state";
+const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 describeOnLab("a machine made anew on the address of a real controller", (lab) => {
     before("two controllers beside the first", async () => {

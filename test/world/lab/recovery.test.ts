@@ -37,7 +37,7 @@ describeOnLab("accidents in a real cluster", (lab) => {
         await lab().engine.refresh();
         const drifted = await lab().engine.outputsOf("c3");
         assert.equal(drifted["status"], "degraded");
-        assert.match(String(drifted["drift"]), /removed from etcd by somebody else|etcd does not list it/);
+        assert.match(String(drifted["drift"]), /removed from etcd outside pulumi-mke|etcd does not list it/);
         const before = await everything(c1, [c3]);
         for (const controllers of [[c2, c3], [c2]]) {
             const refusal = await lab().refusalOf({ controllers, workers: [w1] });
@@ -67,7 +67,7 @@ describeOnLab("accidents in a real cluster", (lab) => {
         await killMachine(c3);
         const before = await everything(c1, []);
         const refusal = await lab().refusalOf({ controllers: [c2], workers: [w1] });
-        assert.match(refusal, /the host does not answer, and onUnreachable is fail/);
+        assert.match(refusal, /the host is unreachable, and onUnreachable is "fail"/);
         assert.deepEqual(await everything(c1, []), before);
 
         const more = { onUnreachable: "remove-from-cluster" } as const;

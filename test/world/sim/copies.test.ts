@@ -29,7 +29,7 @@ describe("machines from one image, with one machine id", () => {
         assert.equal(ends[1 - refused], "joined", ends.join("\n"));
         assert.match(
             ends[refused] ?? "",
-            /its machine id is also that of 10\.77\.0\.3[12]: one is a copy of the other's disk\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
+            /the host has the same machine ID as 10\.77\.0\.3[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
         );
         const host = sim.find(`w${refused + 1}`);
         assert.deepEqual([host.units.installed, host.files.exists("/etc/pulumi-mke")], [undefined, false]);

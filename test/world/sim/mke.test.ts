@@ -222,7 +222,10 @@ describe("the provider on a simulated MKE cluster", () => {
             (object) => (object.status = { observedGeneration: 2, version: "v4.2.1" }),
             "mke",
         );
-        await assert.rejects(create(worker, "w1"), /MkeConfig wants version v4\.2\.2, its status says v4\.2\.1/);
+        await assert.rejects(
+            create(worker, "w1"),
+            /MkeConfig specifies version v4\.2\.2, but its status reports v4\.2\.1/,
+        );
         assert.equal(sim.find("w1").units.installed, undefined);
     });
 });

@@ -42,8 +42,8 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
             assert.ok(scene.flagsOf("w1").includes("--kubelet-extra-args=--node-ip=10.0.1.31"));
         },
     },
-    "06-private-network-unsaid": { said: [/etcd will be reached at 10\.0\.0\.12, on another network/] },
-    "07-etcd-own-network": { said: [/its API server and its etcd share one address, 10\.0\.0\.12/] },
+    "06-private-network-unsaid": { said: [/etcd peer address will be 10\.0\.0\.12, on a different network/] },
+    "07-etcd-own-network": { said: [/the API server and etcd will share the address 10\.0\.0\.12/] },
     "09-external-name": { server: "https://api.k0s.lab.test:6443" },
     "11-external-is-first-controller": { leaving: /worker w1 reaches the API through 10\.0\.0\.11/ },
     "12-external-with-port": { server: "https://10.0.0.100:8443" },
