@@ -47,7 +47,7 @@ function adviceFor(plans: readonly PlanObject[]): string {
     const [plan] = plans;
     if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";
     return (
-        "Wait until the plan has ended, and run again. A k0s that is stopped may be what keeps it unfinished: start it by hand on its " +
-        `host; or end the plan on a controller: \`k0s kubectl delete plan ${plan.name}\`.`
+        "Wait for the plan to finish, then run again. A stopped k0s can block the plan: start it manually on its " +
+        `host, or cancel the plan from a controller: \`k0s kubectl delete plan ${plan.name}\`.`
     );
 }
