@@ -1,6 +1,6 @@
 import { hostsFromFile, MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 
-const { controllers, workers } = hostsFromFile("hosts.yaml");
+const { controllers, workers } = hostsFromFile("hosts.yaml", { strict: true });
 const nodes = [
     ...controllers.map(({ name, ...args }) => new MkeControllerNode(name, args)),
     ...workers.map(({ name, ...args }) => new MkeWorkerNode(name, args)),

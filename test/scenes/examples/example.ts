@@ -33,8 +33,8 @@ export function exampleProgram(
 ): PulumiFn {
     const proxy = sim.bastion;
     const source = textOf(example).replace(/(?<=connection(?: =|:) \{) /, ` proxy: ${JSON.stringify(proxy)}, `);
-    const hostsFromFile = (file: string): mke.HostsFromFile => {
-        const { controllers, workers } = mke.hostsFromFile(pathIn(example, file));
+    const hostsFromFile = (...[file, options]: Parameters<typeof mke.hostsFromFile>): mke.HostsFromFile => {
+        const { controllers, workers } = mke.hostsFromFile(pathIn(example, file), options);
         const reached = <Node extends mke.MkeWorkerNodeArgs>(node: Node): Node => {
             const connection = { ...(node.connection as mke.ConnectionArgs), proxy };
             return { ...node, connection, cluster: { ...(node.cluster as mke.ClusterArgs), connection } };
