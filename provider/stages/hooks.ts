@@ -4,7 +4,7 @@ import { counted } from "../basics/text";
 import { unchanged } from "../decide/plans/refusal";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { withoutSecrets } from "../model/secrets";
-import type { HostOperation, Machine } from "./operation";
+import type { Installation, Machine } from "./operation";
 import { type Limit, onlyWhere, stage } from "./stage";
 
 type Hook = keyof HookInputs;
@@ -20,7 +20,7 @@ const FROM_STATE =
 /** Before the first change of a join. */
 export const runBeforeAdd = onlyWhere(
     names("beforeAdd"),
-    stage("running beforeAdd", limit, (operation: HostOperation, deadline: Deadline) =>
+    stage("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "beforeAdd", `${unchanged(operation.begunBefore)} ${SAME_AGAIN}`, deadline),
     ),
 );
@@ -28,7 +28,7 @@ export const runBeforeAdd = onlyWhere(
 /** The join is over only after them: where one fails, the next run comes to them again. */
 export const runAfterAdd = onlyWhere(
     names("afterAdd"),
-    stage("running afterAdd", limit, (operation: HostOperation, deadline: Deadline) =>
+    stage("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "afterAdd", `The node has joined. ${SAME_AGAIN}`, deadline),
     ),
 );
@@ -39,7 +39,7 @@ export const runBeforeRemove = onlyWhere(
     stage(
         "running beforeRemove",
         limit,
-        (machine: Machine & Partial<Pick<HostOperation, "begunBefore">>, deadline: Deadline) =>
+        (machine: Machine & Partial<Pick<Installation, "begunBefore">>, deadline: Deadline) =>
             run(machine, "beforeRemove", `${unchanged(machine.begunBefore ?? true)} ${FROM_STATE}`, deadline),
     ),
 );

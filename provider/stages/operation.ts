@@ -66,12 +66,20 @@ export function newProgress(installedBinary = false): Progress {
 export interface HostOperation extends Operation {
     readonly target: Host;
     readonly hostFacts: HostFacts;
+    /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
+    readonly prefetched?: string | undefined;
     /** For the state: set if `inputs` has discovered or default directories that differ from the program's. */
     readonly directories?: Directories | undefined;
 }
 
 /** What of an operation is about its machine alone, also where there is no cluster any more. */
 export type Machine = Pick<HostOperation, "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts">;
+
+/** What installing k0s on a host needs. It contacts no cluster, so it also serves the first controller. */
+export interface Installation extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "begunBefore"> {
+    readonly held: Pick<HeldLock, "prove" | "record" | "found">;
+    readonly cluster: { readonly config: unknown; readonly helperFacts: { readonly clusterId: string } };
+}
 
 export function hasMke({ clusterFacts }: Pick<Operation, "clusterFacts">): boolean {
     return clusterFacts.mke;

@@ -7,7 +7,7 @@ import { markerOf } from "../decide/state/identity";
 import { OtherMachineError } from "../basics/errors";
 import type { HostMarker, OperationRecord, PutOnHost } from "../model/host";
 import { forgetRemoved } from "./membership/record-removed";
-import type { HostOperation, Machine, Operation } from "./operation";
+import type { HostOperation, Installation, Machine, Operation } from "./operation";
 import { stage } from "./stage";
 import { COMMAND_SECONDS } from "./timing";
 
@@ -55,7 +55,7 @@ interface Recording {
 }
 
 /** What an interrupted operation on this very node left in the lock is ours to end: it goes from the lock when we succeed. */
-async function takeOverRecord({ held, inputs }: Operation): Promise<void> {
+async function takeOverRecord({ held, inputs }: Installation): Promise<void> {
     const { found } = held;
     if (found?.owner === inputs.owner && found.target === inputs.host) await held.record(found);
 }
@@ -65,7 +65,7 @@ async function takeOverRecord({ held, inputs }: Operation): Promise<void> {
  * the operation has done all it was about, and so is whatever was interrupted before it.
  */
 export async function markHost(
-    operation: HostOperation,
+    operation: Installation,
     record: OperationRecord | undefined,
     deadline: Deadline,
 ): Promise<void> {
@@ -85,7 +85,7 @@ export async function markHost(
 }
 
 function markerFor(
-    operation: HostOperation,
+    operation: Installation,
     record: OperationRecord | undefined,
     put: PutOnHost | undefined,
 ): HostMarker {
@@ -106,24 +106,24 @@ function markerFor(
     };
 }
 
-function givenTo(operation: HostOperation): Pick<HostMarker, "flags" | "environment"> {
+function givenTo(operation: Installation): Pick<HostMarker, "flags" | "environment"> {
     return operation.progress.given ?? ownMarker(operation) ?? {};
 }
 
 /** What another owner gave it, or an earlier node on this host had, is none of ours. */
-function ownMarker({ hostFacts, token }: HostOperation): HostMarker | undefined {
+function ownMarker({ hostFacts, token }: Installation): HostMarker | undefined {
     const marker = markerOf(hostFacts);
     return marker?.token === token ? marker : undefined;
 }
 
 /** The program's files that we wrote, in this operation or before it, as the marker has them. */
-export function filesNoted(operation: HostOperation): NonNullable<HostMarker["files"]> {
+export function filesNoted(operation: Installation): NonNullable<HostMarker["files"]> {
     return operation.progress.files ?? ownMarker(operation)?.files ?? {};
 }
 
 /** For the next marker: what of the program's settings its service has by now, so that a later look sees what was taken out. */
 export async function noteSettings(
-    { target, kind, inputs, progress }: HostOperation,
+    { target, kind, inputs, progress }: Installation,
     deadline: Deadline,
 ): Promise<void> {
     const { dataDir, k0s, installFlags } = inputs;
@@ -146,7 +146,7 @@ export function putOn({ progress, hostFacts }: Machine): PutOnHost | undefined {
  * Notes in the marker what is about to be put on the host, so that it is found and taken away again whatever happens now.
  * Nothing is written where all of it is noted already.
  */
-export async function notePut(operation: HostOperation, more: Partial<PutOnHost>, deadline: Deadline): Promise<void> {
+export async function notePut(operation: Installation, more: Partial<PutOnHost>, deadline: Deadline): Promise<void> {
     const before = putOn(operation) ?? NOTHING_PUT;
     const put = withMore(before, more);
     if (JSON.stringify(put) !== JSON.stringify(before)) await noteAgain(operation, put, deadline);
@@ -154,7 +154,7 @@ export async function notePut(operation: HostOperation, more: Partial<PutOnHost>
 
 /** The same for files of the program: `files` are all that we wrote by then; `gone`: paths where nothing of ours is any more. */
 export async function noteFiles(
-    operation: HostOperation,
+    operation: Installation,
     files: NonNullable<HostMarker["files"]>,
     { gone = [], ...more }: Partial<PutOnHost> & { readonly gone?: readonly string[] },
     deadline: Deadline,
@@ -174,7 +174,7 @@ function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
 }
 
 /** The marker as it is, with the operation that it says, but for that. */
-async function noteAgain(operation: HostOperation, put: PutOnHost, deadline: Deadline): Promise<void> {
+async function noteAgain(operation: Installation, put: PutOnHost, deadline: Deadline): Promise<void> {
     const { progress, hostFacts } = operation;
     const record = progress.marked === undefined ? markerOf(hostFacts)?.operation : progress.marked.record;
     progress.marked = { record, put };

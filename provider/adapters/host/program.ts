@@ -15,6 +15,7 @@ export const PROGRAM_NAMES = [
     "probe",
     "read-files",
     "write-file",
+    "move-file",
     "remove-files",
     "exists",
     "file-size",

@@ -61,6 +61,10 @@ class SshHost extends SshView implements Host {
         await this.change("write-file", values, `writing ${path}`, "failed", deadline);
     }
 
+    async moveFile(from: string, to: string, deadline: Deadline): Promise<void> {
+        await this.change("move-file", { FROM: from, FILE: to }, `replacing ${to}`, "failed", deadline);
+    }
+
     async removeFiles(paths: readonly string[], deadline: Deadline): Promise<void> {
         const values = { FILES: lines(paths, this.address), EMPTY_DIRECTORY: "" };
         await this.change("remove-files", values, "removing files", "failed", deadline);

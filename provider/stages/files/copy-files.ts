@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import type { HostOperation } from "../operation";
+import type { HostOperation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
 
 /** What the helper and the target have at the same paths. */
@@ -74,7 +74,7 @@ export function missingDirectories(
 }
 
 /** True for a file that an earlier run of ours has put there. */
-export function isOurs(operation: HostOperation, path: string): boolean {
+export function isOurs(operation: Machine, path: string): boolean {
     return putOn(operation)?.files.includes(path) === true;
 }
 

@@ -3,7 +3,7 @@ import { type NodePaths, selinuxPaths, selinuxRules } from "../../decide/host/se
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
-import type { HostOperation, Machine } from "../operation";
+import type { Installation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
 import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -17,7 +17,7 @@ const LABEL_SECONDS = 2 * COMMAND_SECONDS;
  * "SELinux labels"). Skipped without the tools, which preflight requires if the labels matter.
  * Fails if the host has another label for the same paths.
  */
-export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { target, hostFacts } = operation;
     const missing = hostFacts.missingSelinuxTools;
     if (missing !== undefined) return withWarning(`skipped: ${missing.join(" and ")} not installed`);
@@ -36,7 +36,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: HostOp
 /** What k0s unpacked at its first start has the label of its directory until then; left out where the host has no SELinux. */
 export const relabelSelinux = onlyWhere(
     canLabel,
-    stage("labelling what k0s unpacked", LABEL_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    stage("labelling what k0s unpacked", LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
         const { target } = operation;
         show(operation, await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline));
     }),
@@ -53,16 +53,16 @@ export async function unlabelSelinux(machine: Machine, deadline: Deadline): Prom
     show(machine, await material.labelSelinux({ delete: gone, relabel: ["/etc/cni", "/opt/cni"] }, deadline));
 }
 
-function canLabel({ hostFacts }: HostOperation): boolean {
+function canLabel({ hostFacts }: Installation): boolean {
     return hostFacts.selinux !== "disabled" && hostFacts.missingSelinuxTools === undefined;
 }
 
-function pathsOf({ inputs }: HostOperation): NodePaths {
+function pathsOf({ inputs }: Installation): NodePaths {
     return { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
 }
 
 function refused(
-    { target }: HostOperation,
+    { target }: Installation,
     conflicts: readonly SelinuxRule[],
     present: ReadonlyMap<string, string>,
 ): RefusedError {

@@ -3,7 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { unchanged } from "../../decide/plans/refusal";
 import type { HostFile } from "../../model/inputs";
-import type { HostOperation } from "../operation";
+import type { Installation } from "../operation";
 import { putOn } from "../record-operation";
 
 /** Users that `k0s install controller` makes, each with a group of its name (k0s 1.36.3, its source). */
@@ -11,7 +11,7 @@ const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-schedu
 
 /** The same number is another user on another machine, so that a secret would be his. */
 export async function refuseUnknownOwners(
-    operation: HostOperation,
+    operation: Installation,
     paths: readonly OwnedPath[],
     stage: string,
     deadline: Deadline,
@@ -41,26 +41,26 @@ export function ownedPath(path: string, { mode, owner, group }: HostFile): Owned
 }
 
 /** Until k0s has made its users, root has what is to be theirs. */
-export function ownedNow(operation: HostOperation, path: OwnedPath): OwnedPath {
+export function ownedNow(operation: Installation, path: OwnedPath): OwnedPath {
     const isInstalled = operation.hostFacts.units.controller !== undefined;
     return isInstalled || !isForK0s(operation, path) ? path : { ...path, user: "root", group: "root" };
 }
 
 /** Of the program's files those that we put there for users whom k0s makes when it is installed. */
-export function filesForK0s(operation: HostOperation): OwnedPath[] {
+export function filesForK0s(operation: Installation): OwnedPath[] {
     const ours = putOn(operation)?.files ?? [];
     return Object.entries(operation.inputs.files)
         .map(([path, file]) => ownedPath(path, file))
         .filter((file) => ours.includes(file.path) && isForK0s(operation, file));
 }
 
-function isForK0s(operation: HostOperation, { user, group }: OwnedPath): boolean {
+function isForK0s(operation: Installation, { user, group }: OwnedPath): boolean {
     const comeWithK0s = usersOfK0s(operation);
     return comeWithK0s.has(user) || comeWithK0s.has(group);
 }
 
 /** Those that k0s.yaml names in `spec.installConfig.users`, too. A worker gets none. */
-function usersOfK0s({ kind, cluster }: HostOperation): ReadonlySet<string> {
+function usersOfK0s({ kind, cluster }: Installation): ReadonlySet<string> {
     if (kind === "worker") return new Set();
     const { spec } = (cluster.config ?? {}) as {
         spec?: { installConfig?: { users?: Readonly<Record<string, unknown>> } };

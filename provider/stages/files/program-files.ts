@@ -9,7 +9,7 @@ import { counted } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { wantedSum } from "../../model/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
-import type { HostOperation } from "../operation";
+import type { Installation } from "../operation";
 import { filesNoted, noteFiles, putOn } from "../record-operation";
 import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -35,7 +35,7 @@ interface FilesPlan {
     readonly directories: readonly string[];
 }
 
-const hasFiles = ({ inputs }: HostOperation): boolean => Object.keys(inputs.files).length > 0;
+const hasFiles = ({ inputs }: Installation): boolean => Object.keys(inputs.files).length > 0;
 
 /** Refuses, before anything is changed, what would overwrite a file that is not ours. */
 export const checkFiles = onlyWhere(
@@ -43,7 +43,7 @@ export const checkFiles = onlyWhere(
     stage(
         CHECKING,
         ({ timeouts }) => timeouts.files,
-        async (operation: HostOperation, deadline: Deadline) => {
+        async (operation: Installation, deadline: Deadline) => {
             await planFiles(operation, CHECKING, deadline);
         },
     ),
@@ -55,7 +55,7 @@ export const putFiles = onlyWhere(
     stage(
         COPYING,
         ({ timeouts }) => timeouts.files,
-        async (operation: HostOperation, deadline: Deadline) => {
+        async (operation: Installation, deadline: Deadline) => {
             const { target, held } = operation;
             const { write, keep, directories } = await planFiles(operation, COPYING, deadline);
             await held.prove();
@@ -80,11 +80,11 @@ export const putFiles = onlyWhere(
 
 /** Takes away what the program names no longer; `before`: what it named. A file that was there before us is none of these. */
 export const dropFiles = onlyWhere(
-    (operation: HostOperation, before: NodeInputs["files"]) => dropped(operation, before).length > 0,
+    (operation: Installation, before: NodeInputs["files"]) => dropped(operation, before).length > 0,
     stage(
         "removing files",
         COMMAND_SECONDS,
-        async (operation: HostOperation, before: NodeInputs["files"], deadline: Deadline) => {
+        async (operation: Installation, before: NodeInputs["files"], deadline: Deadline) => {
             const gone = dropped(operation, before);
             const above = gone.flatMap(directoriesAbove);
             const directories = (putOn(operation)?.directories ?? []).filter((path) => above.includes(path));
@@ -100,13 +100,13 @@ export const dropFiles = onlyWhere(
     ),
 );
 
-function dropped(operation: HostOperation, before: NodeInputs["files"]): string[] {
+function dropped(operation: Installation, before: NodeInputs["files"]): string[] {
     const named = new Set([...Object.keys(before), ...Object.keys(filesNoted(operation))]);
     return [...named].filter((path) => !(path in operation.inputs.files) && isOurs(operation, path));
 }
 
 /** Files may have several GB: what the probe knows of ours is not read again. */
-async function planFiles(operation: HostOperation, doing: string, deadline: Deadline): Promise<FilesPlan> {
+async function planFiles(operation: Installation, doing: string, deadline: Deadline): Promise<FilesPlan> {
     const { inputs, hostFacts, target } = operation;
     const wanted = await Promise.all(Object.entries(inputs.files).map(([path, file]) => wantedFile(path, file)));
     const noted = filesNoted(operation);
@@ -146,11 +146,11 @@ async function sumOfSource(path: string, { source = "" }: HostFile): Promise<str
     }
 }
 
-function mayWrite(operation: HostOperation, there: FileFacts | undefined): boolean {
+function mayWrite(operation: Installation, there: FileFacts | undefined): boolean {
     return there === undefined || there.kind === "absent" || (there.kind === "file" && isOurs(operation, there.path));
 }
 
-function refuseOthersFiles({ target, begunBefore }: HostOperation, doing: string, files: readonly OwnedPath[]): void {
+function refuseOthersFiles({ target, begunBefore }: Installation, doing: string, files: readonly OwnedPath[]): void {
     if (files.length === 0) return;
     throw new RefusedError({
         stage: doing,
@@ -164,7 +164,7 @@ function refuseOthersFiles({ target, begunBefore }: HostOperation, doing: string
 
 /** Answers size and time of its writing. */
 async function put(
-    operation: HostOperation,
+    operation: Installation,
     { file, sum: sha256, isNew, ...path }: FilesPlan["write"][number],
     deadline: Deadline,
 ): Promise<string> {

@@ -4,9 +4,10 @@ import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, RefusedError } from "../../basics/errors";
 import { copyLent } from "../../cluster/lent-file";
-import type { HostOperation } from "../operation";
-import { openRegistry } from "../mke/registry-access";
-import { nothingToDo, stage } from "../stage";
+import type { HostOperation, Machine } from "../operation";
+import { openRegistry, type RegistryUser } from "../mke/registry-access";
+import { nothingToDo, type Outcome, stage } from "../stage";
+import { downloadRelease } from "./release-binary";
 
 const STAGE = "staging k0s";
 
@@ -17,20 +18,59 @@ const STAGE = "staging k0s";
 export const stageBinary = stage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
-    async (operation: HostOperation, deadline: Deadline) => {
-        const { inputs, target, cluster } = operation;
-        const path = inputs.k0s.installPath;
+    (operation: HostOperation, deadline: Deadline) => {
+        const { inputs, target, cluster, prefetched } = operation;
         const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
-        if ((await target.k0sVersion(path, deadline)) === wanted) return nothingToDo(`${wanted} is already there`);
-        const source = await putBinary(operation, path, deadline);
-        operation.progress.installedBinary = true;
-        const found = await target.k0sVersion(path, deadline);
-        if (found !== wanted) throw wrongVersion(operation, found, wanted);
-        return `${wanted} ${source}`;
+        return ensureBinary(operation, wanted, deadline, async (path) => {
+            if (prefetched === undefined || (await target.k0sVersion(prefetched, deadline)) !== wanted) {
+                return putBinary(operation, path, deadline, () => copyFromHelper(operation, path, deadline));
+            }
+            await target.moveFile(prefetched, path, deadline);
+            return "copied in advance";
+        });
     },
 );
 
-async function putBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
+/** The same for the first controller, whose default source is the official release. */
+export const stageFirstBinary = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.binary,
+    (machine: Machine, version: string, deadline: Deadline) => {
+        const { inputs, target, hostFacts } = machine;
+        return ensureBinary(machine, version, deadline, (path) =>
+            putBinary({ inputs, target, hostFacts }, path, deadline, () =>
+                downloadRelease(machine, version, path, deadline),
+            ),
+        );
+    },
+);
+
+async function ensureBinary(
+    machine: Machine,
+    wanted: string,
+    deadline: Deadline,
+    put: (path: string) => Promise<string>,
+): Promise<Outcome> {
+    const { inputs, target, progress } = machine;
+    const path = inputs.k0s.installPath;
+    if ((await target.k0sVersion(path, deadline)) === wanted) return nothingToDo(`${wanted} is already there`);
+    const source = await put(path);
+    progress.installedBinary = true;
+    const found = await target.k0sVersion(path, deadline);
+    if (found !== wanted) throw wrongVersion(machine, found, wanted);
+    return `${wanted} ${source}`;
+}
+
+/** A host that receives a binary. No lock is needed. */
+export type Receiver = RegistryUser & Pick<Machine, "target" | "hostFacts">;
+
+/** Writes the binary from the source that the inputs specify, otherwise from `fallback`. Returns the source, for the log. */
+export async function putBinary(
+    operation: Receiver,
+    path: string,
+    deadline: Deadline,
+    fallback: () => Promise<string>,
+): Promise<string> {
     const { localPath, downloadUrl, ociArtifact, sha256 } = operation.inputs.k0s;
     if (localPath !== undefined) return putLocalFile(operation, localPath, path, deadline);
     if (downloadUrl !== undefined) {
@@ -38,11 +78,11 @@ async function putBinary(operation: HostOperation, path: string, deadline: Deadl
         return "downloaded";
     }
     if (ociArtifact !== undefined) return putArtifact(operation, ociArtifact, path, deadline);
-    return copyFromHelper(operation, path, deadline);
+    return fallback();
 }
 
 async function putLocalFile(
-    { target, inputs }: HostOperation,
+    { target, inputs }: Receiver,
     localPath: string,
     path: string,
     deadline: Deadline,
@@ -55,12 +95,7 @@ async function putLocalFile(
 }
 
 /** Through this process, so that the registry's login never gets to the host. */
-async function putArtifact(
-    operation: HostOperation,
-    artifact: string,
-    path: string,
-    deadline: Deadline,
-): Promise<string> {
+async function putArtifact(operation: Receiver, artifact: string, path: string, deadline: Deadline): Promise<string> {
     const { registry, reference } = await openRegistry(operation, artifact, STAGE);
     const layer = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
     const { content, ...expected } = await openK0s(registry, reference, layer, deadline);
@@ -68,8 +103,8 @@ async function putArtifact(
     return `from ${reference.registry}`;
 }
 
-async function copyFromHelper(
-    { target, cluster, hostFacts }: HostOperation,
+export async function copyFromHelper(
+    { target, cluster, hostFacts }: Pick<HostOperation, "target" | "cluster" | "hostFacts">,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
@@ -88,7 +123,7 @@ async function copyFromHelper(
     return `copied from ${address}`;
 }
 
-function wrongVersion({ target, inputs }: HostOperation, found: string | undefined, wanted: string): CommandError {
+function wrongVersion({ target, inputs }: Receiver, found: string | undefined, wanted: string): CommandError {
     return new CommandError({
         stage: STAGE,
         host: target.address,

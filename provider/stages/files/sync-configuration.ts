@@ -8,7 +8,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, tellConfiguration } from "./configuration-notes";
-import type { HostOperation } from "../operation";
+import type { HostOperation, Installation } from "../operation";
 import {
     type BothSides,
     type CopyPlan,
@@ -103,11 +103,11 @@ export const syncConfiguration = stage(
 
 /** Once k0s has made its users, so that its API server can read what it read on the helper. */
 export const giveOwners = onlyWhere(
-    (operation: HostOperation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
+    (operation: Installation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
     stage(
         "giving files their owners",
         COMMAND_SECONDS,
-        async (operation: HostOperation, plan: CopyPlan, deadline: Deadline) => {
+        async (operation: Installation, plan: CopyPlan, deadline: Deadline) => {
             const copied = [...plan.directories, ...plan.files, ...plan.orphans];
             await operation.target.material.own([...copied, ...filesForK0s(operation)], deadline);
         },

@@ -1,7 +1,7 @@
 import { configForJoiner } from "../../adapters/k0s/config";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import type { Deadline } from "../../basics/deadline";
-import type { HostOperation } from "../operation";
+import type { Installation } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -14,7 +14,7 @@ const CONFIG_MODE = 0o600;
 export const writeConfiguration = stage(
     "writing configuration",
     COMMAND_SECONDS,
-    async (operation: HostOperation, deadline: Deadline) => {
+    async (operation: Installation, deadline: Deadline) => {
         const { target, cluster, inputs, peerAddress } = operation;
         const config = configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig);
         await target.writeFile(CONFIG_PATH, config, CONFIG_MODE, deadline);

@@ -4,6 +4,9 @@ import { type ArtifactReference, parseReference, registryOf } from "../../adapte
 import { InputError } from "../../basics/errors";
 import type { Operation } from "../operation";
 
+/** The first controller has no cluster to take credentials from. */
+export type RegistryUser = Pick<Operation, "inputs"> & Partial<Pick<Operation, "cluster" | "clusterFacts">>;
+
 /** A registry that can be read from, and what is wanted of it. */
 export interface OpenRegistry {
     readonly registry: Registry;
@@ -14,7 +17,7 @@ export interface OpenRegistry {
  * The registry of `k0s.ociArtifact` with login and authority from the inputs; what they leave out comes from MkeConfig, if
  * that names the same registry (MKE 4 "Add nodes", "Registry verification"). Neither ever leaves this process.
  */
-export async function openRegistry(operation: Operation, artifact: string, stage: string): Promise<OpenRegistry> {
+export async function openRegistry(operation: RegistryUser, artifact: string, stage: string): Promise<OpenRegistry> {
     const { registry: given, host } = operation.inputs;
     const reference = parseReference(artifact);
     const own = loginOf(given.username, given.password);
@@ -34,11 +37,11 @@ function loginOf(username: string | undefined, password: string | undefined): Re
 }
 
 async function fromMkeConfig(
-    { clusterFacts, cluster }: Operation,
+    { clusterFacts, cluster }: RegistryUser,
     registry: string,
     withLogin: boolean,
 ): Promise<{ login: RegistryLogin | undefined; ca: string | undefined } | undefined> {
-    if (!clusterFacts.mke) return undefined;
+    if (cluster === undefined || clusterFacts?.mke !== true) return undefined;
     const image = (await cluster.kube.mke.config())?.imageRegistry;
     if (image === undefined || registryOf(image.url) !== registry.toLowerCase()) return undefined;
     const secret = withLogin ? image.credentialsSecretName : undefined;

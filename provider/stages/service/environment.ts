@@ -3,7 +3,7 @@ import { ENVIRONMENT_PATH, environmentText, referenceAfter, referencePath } from
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { NodeInputs } from "../../model/inputs";
-import type { HostOperation, Machine } from "../operation";
+import type { Installation, Machine } from "../operation";
 import { notePut } from "../record-operation";
 import { nothingToDo, onlyWhere, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -46,7 +46,7 @@ export async function planEnvironment(
 }
 
 /** What is new on the host is noted in the marker first, so that it is taken away again however this ends. */
-export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { inputs, held } = operation;
     const { change, back } = await planEnvironment(operation, inputs.environment, deadline);
     if (change.length === 0) return nothingToDo("as it is");
@@ -63,7 +63,7 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
 
 /** The same for a join, where k0s reads it at its first start. */
 export const giveEnvironment = onlyWhere(
-    ({ inputs }: HostOperation) => Object.keys(inputs.environment).length > 0,
+    ({ inputs }: Installation) => Object.keys(inputs.environment).length > 0,
     writeEnvironment,
 );
 

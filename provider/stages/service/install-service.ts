@@ -8,7 +8,7 @@ import { sharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
 import { namesIn } from "../../model/flags";
-import type { HostOperation } from "../operation";
+import type { HostOperation, Installation, Machine } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
@@ -83,7 +83,7 @@ export const installService = stage(
     "installing k0s",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        const { target, kind, peerAddress, hostFacts } = operation;
+        const { peerAddress, hostFacts } = operation;
         const inputs = withMkeDefaults(operation.inputs, await readMkeDefaults(operation));
         const facts = {
             helperArgs: operation.cluster.helperFacts.args ?? [],
@@ -96,25 +96,36 @@ export const installService = stage(
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
         ];
         // First: a service without it would be left as it is by the run that finishes a killed one.
-        if (kind === "controller" && hostFacts.init === "systemd") {
-            await target.writeFile(JOIN_GUARD_PATH, joinGuard(inputs.dataDir), GUARD_MODE, deadline);
-        }
-        try {
-            await target.installService(
-                inputs.k0s.installPath,
-                kind,
-                installFlags(inputs, peerAddress, flags),
-                deadline,
-            );
-        } catch (error) {
-            if (!(error instanceof CommandError)) throw error;
-            const output = withoutValues(error.details.output ?? "", inputs);
-            throw new CommandError({ ...error.details, output, retryable: error.retryable });
-        }
+        await writeJoinGuard(operation, deadline);
+        await installWith({ ...operation, inputs }, installFlags(inputs, peerAddress, flags), deadline);
         // Values may be anything.
         return flags.length === 0 ? undefined : `with ${[...new Set(namesIn(flags))].join(" ")}`;
     },
 );
+
+/** Runs `k0s install`; its error output is stripped of values that may be secret. */
+export async function installWith(
+    { target, kind, inputs }: Machine,
+    flags: readonly string[],
+    deadline: Deadline,
+): Promise<void> {
+    try {
+        await target.installService(inputs.k0s.installPath, kind, flags, deadline);
+    } catch (error) {
+        if (!(error instanceof CommandError)) throw error;
+        const output = withoutValues(error.details.output ?? "", inputs);
+        throw new CommandError({ ...error.details, output, retryable: error.retryable });
+    }
+}
+
+export async function writeJoinGuard({ target, kind, inputs, hostFacts }: Machine, deadline: Deadline): Promise<void> {
+    if (kind !== "controller" || hostFacts.init !== "systemd") return;
+    await target.writeFile(JOIN_GUARD_PATH, joinGuard(inputs.dataDir), GUARD_MODE, deadline);
+}
+
+export function writeBlankToken({ target }: Machine, deadline: Deadline): Promise<void> {
+    return target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
+}
 
 async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promise<boolean> {
     return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
@@ -125,7 +136,7 @@ export const startService = stage("starting k0s", COMMAND_SECONDS, start);
 export const restartService = stage("restarting k0s", ({ timeouts }) => timeouts.stop, restart);
 
 /** Enabled as well: an interrupted removal may have disabled it. */
-export async function start({ target, kind, held }: HostOperation, deadline: Deadline): Promise<void> {
+export async function start({ target, kind, held }: Installation, deadline: Deadline): Promise<void> {
     await held.prove();
     await target.service("enable", kind, deadline);
     await target.service("start", kind, deadline);

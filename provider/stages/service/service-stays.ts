@@ -1,7 +1,9 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { withoutSecrets } from "../../model/secrets";
-import type { HostOperation } from "../operation";
+import type { Installation, Operation } from "../operation";
+
+type Starting = Installation & Partial<Pick<Operation, "clusterFacts">>;
 
 const JOURNAL_LINES = 20;
 const NO_ETCD = /Etcd health-check timed out/;
@@ -11,7 +13,7 @@ const NO_ETCD = /Etcd health-check timed out/;
  * and to wait on is of no use. systemd restarts it every 10 s.
  */
 export async function requireServiceStays(
-    operation: HostOperation,
+    operation: Starting,
     { stage, restarts }: { readonly stage: string; readonly restarts: number },
     deadline: Deadline,
 ): Promise<void> {
@@ -29,8 +31,10 @@ export async function requireServiceStays(
 }
 
 /** Without a majority etcd does not serve, and k0s says no more than that (observed.md 5). */
-function whyIn(journal: string, { peerAddress, clusterFacts: { members } }: HostOperation): string {
-    const others = members.flatMap(({ peerHosts }) => peerHosts).filter((address) => address !== peerAddress);
+function whyIn(journal: string, { peerAddress, clusterFacts }: Starting): string {
+    const others = (clusterFacts?.members ?? [])
+        .flatMap(({ peerHosts }) => peerHosts)
+        .filter((address) => address !== peerAddress);
     if (!NO_ETCD.test(journal) || others.length === 0) return "The reason is in the lines above.";
     return `Its etcd does not serve: see that k0s runs on the other controllers (${others.join(", ")}) and reaches them on port 2380.`;
 }

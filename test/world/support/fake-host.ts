@@ -42,6 +42,7 @@ export function fakeHost(
         probe: async () => facts,
         readFile: async (path) => (files.has(path) ? Buffer.from(files.get(path) ?? "") : undefined),
         writeFile: async (path, content) => void files.set(path, content.toString()),
+        moveFile: () => Promise.reject(new Error("moveFile is not faked")),
         removeFiles: async (paths) => paths.forEach((path) => files.delete(path)),
         exists: async (path) => files.has(path),
         writeMarker: nothing,

@@ -27,6 +27,16 @@ export const writeFile: Program = (host, values) => {
     return "";
 };
 
+export const moveFile: Program = (host, values) => {
+    const [from, to] = [values.get("FROM"), values.get("FILE")];
+    notDirectory(host, to);
+    const content = host.files.read(from);
+    if (content === undefined) throw new ProgramFailure(`mv: cannot stat '${from}': No such file or directory`);
+    host.files.write(to, content, host.files.isExecutable(from) ? 0o755 : 0o600);
+    host.files.remove(from);
+    return "";
+};
+
 export const removeFiles: Program = (host, values) => {
     for (const path of values.lines("FILES")) {
         notDirectory(host, path);

@@ -14,6 +14,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     probe,
     "read-files": files.readFiles,
     "write-file": files.writeFile,
+    "move-file": files.moveFile,
     "remove-files": files.removeFiles,
     exists: files.exists,
     "file-size": files.fileSize,

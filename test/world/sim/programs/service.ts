@@ -20,12 +20,13 @@ export const installService: Program = (host, values) => {
     if (unknown !== undefined) throw new ProgramFailure(`Error: unknown flag: ${unknown}`);
     const config = flags.find((flag) => flag.startsWith("--config="))?.slice("--config=".length);
     if (config !== undefined) checkConfig(host, config);
+    if (flags.includes("--force")) host.units.remove(name);
     if (host.units.get(name) !== undefined) {
         const file = `/etc/systemd/system/${name}.service`;
         throw new ProgramFailure(`Error: failed to install ${role} service: Init already exists: ${file}`);
     }
     // They become the environment of the service, not its arguments.
-    const args = flags.filter((flag) => !/^(--env|-e)=/.test(flag));
+    const args = flags.filter((flag) => flag !== "--force" && !/^(--env|-e)=/.test(flag));
     host.units.install(name, [k0s, role, ...args]);
     if (role === "controller") for (const user of K0S_USERS) host.users.add(user);
     host.happened(`${name} installed`);
