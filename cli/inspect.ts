@@ -1,7 +1,7 @@
 import { inspect as inspectAll, resultOf, type Result } from "../provider/inspect/inspection";
 import { inspectionAsHtml } from "./html";
 import type { Command } from "./program";
-import { FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
+import { FILE, FILE_OPTIONS, STANDARD_INPUT, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn } from "./terminal";
 import { inspectionAsText } from "./text";
 
@@ -27,12 +27,23 @@ export const inspect: Command = (program, terminal, does) =>
                     describe: "Seconds to wait for the hosts and the cluster",
                 })
                 .option("html", { type: "boolean", default: false, describe: "Print a self-contained HTML page" })
+                .option("bootstrap", {
+                    type: "boolean",
+                    default: false,
+                    describe: "Plan as MkeControlPlane does with bootstrap: true",
+                })
+                .check(
+                    ({ bootstrap, file }) =>
+                        !(bootstrap && file === STANDARD_INPUT) || "--bootstrap applies only to a hosts file",
+                )
                 .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
-        ({ file, json, html, timeout, ...flags }) => {
+        ({ file, json, html, timeout, bootstrap, ...flags }) => {
             const look = async (): Promise<ExitCode> => {
                 const subjects = await subjectsIn(file, terminal, flags);
                 const progress = progressOn(terminal);
-                const found = await inspectAll(subjects, { timeout, told: progress.told }).finally(progress.end);
+                const found = await inspectAll(subjects, { timeout, bootstrap, told: progress.told }).finally(
+                    progress.end,
+                );
                 const result = resultOf(found);
                 if (json) terminal.stdout.write(`${JSON.stringify({ result, ...found }, null, 4)}\n`);
                 else terminal.stdout.write(html ? inspectionAsHtml(found) : inspectionAsText(found));

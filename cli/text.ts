@@ -39,7 +39,7 @@ function hostInWords(host: HostReport): string[] {
     const { scenario, nodeName, k0sVersion, memberId, drift = [] } = host;
     const facts = [
         // A blank host is called so, and is no Node yet.
-        `node name ${nodeName ?? ""}`,
+        nodeName === undefined ? host.host : `node name ${nodeName}`,
         ...(k0sVersion === undefined ? [] : [`k0s ${k0sVersion}`]),
         ...(memberId === undefined ? [] : [`etcd member ${memberId}`]),
     ];

@@ -6,6 +6,7 @@ import { type NodeProvider, nodeProvider } from "./node-provider";
 import { Run } from "./run/run";
 
 export type { NodeProvider } from "./node-provider";
+import { bootstrapProvider } from "./bootstrap-provider";
 
 watchEngine();
 
@@ -14,3 +15,4 @@ const run = new Run();
 
 export const controller: NodeProvider = nodeProvider("controller", run);
 export const worker: NodeProvider = nodeProvider("worker", run);
+export const bootstrap: NodeProvider = bootstrapProvider;

@@ -43,6 +43,13 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
     });
 }
 
+/** Children that are created after this call carry the ticket of the component's bootstrap resource, and so depend on it. */
+export function declareTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
+    const declared = components.get(component);
+    if (declared !== undefined)
+        components.set(component, { ...declared, intent: { ...declared.intent, ticket: { id, urn } } });
+}
+
 function hostList({ places, sharesAddresses }: Declaration): pulumi.Input<string> {
     const hosts = places.map(({ host }) => host);
     const encode = (known: readonly unknown[]): string =>

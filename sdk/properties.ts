@@ -61,12 +61,14 @@ const SECRET_FIELDS = ["privateKey", "privateKeyPassword", "password", "sudoPass
 
 /** What a class hands to Pulumi: the inputs with their secrets wrapped, the owner, and every output as undefined. */
 export function propertiesOf(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
+    return { ...OUTPUTS, ...inputsWithSecrets(name, args, parent), host: claimHost(args.host, name) };
+}
+
+export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
     const connection = withSecrets(args.connection ?? {});
     return {
-        ...OUTPUTS,
         ...args,
         ...hidden(args),
-        host: claimHost(args.host, name),
         connection,
         cluster: clusterWithSecrets(args.cluster, connection),
         ...(args.environment !== undefined && { environment: lift(args.environment, eachSecret) }),

@@ -22,3 +22,12 @@ export const workerStub: pulumi.dynamic.ResourceProvider = {
     update: (id, olds, news) => require("pulumi-mke/provider").worker.update(id, olds, news),
     delete: (id, outs) => require("pulumi-mke/provider").worker.delete(id, outs),
 };
+
+export const bootstrapStub: pulumi.dynamic.ResourceProvider = {
+    check: (olds, news) => require("pulumi-mke/provider").bootstrap.check(olds, news),
+    diff: (id, olds, news) => require("pulumi-mke/provider").bootstrap.diff(id, olds, news),
+    create: (inputs) => require("pulumi-mke/provider").bootstrap.create(inputs),
+    read: (id, outs) => require("pulumi-mke/provider").bootstrap.read(id, outs),
+    update: (id, olds, news) => require("pulumi-mke/provider").bootstrap.update(id, olds, news),
+    delete: (id, outs) => require("pulumi-mke/provider").bootstrap.delete(id, outs),
+};

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { shareAddress } from "../model/addresses";
 import { RefusedError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
@@ -5,6 +6,9 @@ import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
 export const FINDING_HELPER = "finding a controller to work through";
+
+/** Milliseconds. Member lists of one cluster differ briefly while a member joins or leaves. */
+const REREAD_PAUSES = [50, 250, 700];
 
 /** What a controller says its cluster is: one restored alone keeps CA and UID, and has an etcd cluster of its own. */
 interface Testimony {
@@ -24,18 +28,41 @@ export async function agreed(
     connections: readonly ClusterConnection[],
     targetAddresses: () => Promise<readonly string[]>,
 ): Promise<ClusterConnection | undefined> {
-    if (isOne(connections)) return keepFirst(connections, connections);
+    if (await isOne(connections)) return keepFirst(connections, connections);
     const said = await Promise.all(connections.map(testify));
     const own = await targetAddresses().catch(() => []);
     const others = said.filter(({ addresses }) => !shareAddress(addresses, own));
     const left = others.map(({ connection }) => connection);
-    if (isOne(left)) return keepFirst(left, connections);
+    if (await isOne(left)) return keepFirst(left, connections);
     closeAll(connections);
     throw disagreement(others);
 }
 
-function isOne(connections: readonly ClusterConnection[]): boolean {
-    return new Set(connections.map(identityOf)).size <= 1;
+/** etcd derives its cluster ID from the first peer URL, so two restores at one address differ only in their member lists. */
+async function isOne(connections: readonly ClusterConnection[]): Promise<boolean> {
+    if (connections.length <= 1) return true;
+    if (new Set(connections.map(identityOf)).size > 1) return false;
+    for (const pause of REREAD_PAUSES) {
+        if (await listSameMembers(connections)) return true;
+        await sleep(pause);
+    }
+    return listSameMembers(connections);
+}
+
+/** A controller that no longer responds contradicts nothing. */
+async function listSameMembers(connections: readonly ClusterConnection[]): Promise<boolean> {
+    const results = await Promise.allSettled(connections.map(({ etcd }) => etcd.members()));
+    const lists = results.flatMap((result) => (result.status === "fulfilled" ? [result.value.members] : []));
+    return (
+        new Set(
+            lists.map((members) =>
+                members
+                    .map(({ id }) => memberIdToHex(id))
+                    .sort()
+                    .join(),
+            ),
+        ).size <= 1
+    );
 }
 
 function keepFirst(

@@ -34,6 +34,9 @@ export class OtherClusterError extends RefusedError {
     }
 }
 
+/** No listed host is a controller, and no pin names a cluster. */
+export class NoClusterError extends RefusedError {}
+
 /** A controller that cannot help, and why. */
 export interface Skipped {
     readonly host: string;
@@ -96,6 +99,7 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
               ? REPLACED
               : otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway)),
     };
+    if (isNew) return new NoClusterError(details);
     return skipped.some(({ retryable }) => retryable) ? new ConnectionError(details) : new RefusedError(details);
 }
 
@@ -116,6 +120,7 @@ function firstControllerAdvice(): string {
     return (
         "The first controller must exist: make it with k0sctl or mkectl, name it in `cluster.controllers` and run `pulumi up` again, " +
         `which adopts it where it is a resource too (${documentPath("guides/first-controller.md")}). ` +
+        "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl. " +
         "If there is a cluster, name a running controller of it."
     );
 }

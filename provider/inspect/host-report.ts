@@ -12,7 +12,7 @@ import { type Owner, ownerIn } from "./report";
 /** What an operation would do now: its steps, or why it would be refused. */
 export type Foresight =
     | {
-          /** In a word: `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `finish`, `remove`, `end-cluster`, `nothing`. */
+          /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `finish`, `remove`, `end-cluster`, `nothing`. */
           readonly does: string;
           /** By the names that the log shows. */
           readonly steps: readonly string[];
@@ -168,6 +168,6 @@ function removing(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): Foresight 
     }
 }
 
-function refusal({ what, evidence, advice, topic }: Refusal): Foresight {
+export function refusal({ what, evidence, advice, topic }: Refusal): Foresight {
     return { refused: what, evidence, ...defined({ advice, topic }) };
 }

@@ -13,6 +13,7 @@ import { lookAtCluster } from "./cluster";
 import { type HostReport, hostReportOf, unknownHost } from "./host-report";
 import type { ClusterReport } from "./report";
 import type { StackNode } from "./stack";
+import { inspectBootstrap } from "./bootstrap";
 
 /** A host to look at, and what a state knows of its node. */
 export interface Subject {
@@ -44,7 +45,15 @@ export function subjectInStack({ name, outs }: StackNode): Subject {
  */
 export async function inspect(
     subjects: readonly Subject[],
-    { timeout, told }: { readonly timeout: number; readonly told: (what: string, done: number, total: number) => void },
+    {
+        timeout,
+        told,
+        bootstrap = false,
+    }: {
+        readonly timeout: number;
+        readonly bootstrap?: boolean;
+        readonly told: (what: string, done: number, total: number) => void;
+    },
 ): Promise<Inspection> {
     const run = new Run();
     const given = clustersOf(subjects);
@@ -56,6 +65,8 @@ export async function inspect(
         return found;
     };
     try {
+        const blank = bootstrap ? await inspectBootstrap(subjects, timeout) : undefined;
+        if (blank !== undefined) return { hosts: blank, clusters: [] };
         const [hosts, clusters] = await Promise.all([
             Promise.all(subjects.map((subject) => telling(subject.name, lookAtHost(run, subject, timeout)))),
             Promise.all(given.map((cluster) => telling("the cluster", clusterFor(cluster, timeout)))),

@@ -1,5 +1,6 @@
 import { shareAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
+import type { Ticket } from "./bootstrap";
 
 /**
  * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which is stored with the
@@ -29,6 +30,7 @@ export interface ComponentIntent {
     readonly settings: Bag;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
+    readonly ticket?: Ticket;
 }
 
 /** A node that the program no longer has, identified by its state or by what the cluster records about it. */

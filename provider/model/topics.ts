@@ -28,6 +28,8 @@ export const TOPICS = [
     "lone-controller",
     "renamed-machine",
     "directories",
+    "bootstrap-refused",
+    "bootstrap-spent",
 ] as const;
 
 export type Topic = (typeof TOPICS)[number];

@@ -23,6 +23,9 @@ import type { Run } from "../run/run";
 import { recordResource } from "../stages/membership/record-resource";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { addNode } from "../pipelines/add-node";
+import { documentPath } from "../basics/documents";
+import { unsealedWarning } from "../decide/plans/bootstrap";
+import type { Prefetch } from "./prefetch";
 
 /** What an add is about, from the program and from state. */
 export interface Addition {
@@ -33,6 +36,7 @@ export interface Addition {
     readonly remembered: Remembered;
     /** What an earlier run gave k0s, where the program says something else now: it may be why the join did not end. */
     readonly given?: KnownSettings;
+    readonly prefetch?: Prefetch;
     /** It replaces a dead node. */
     readonly isRepair?: boolean;
     /** The error for Pulumi, where it failed after it had begun: the node may be half made. */
@@ -80,7 +84,8 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
         const warning = unknownTokenWarning(plan, plan.host, node.run.tokens.all());
         if (warning !== undefined) operation.log.line(warning, "quiet");
         node.progress.origin = mark.origin ?? originOf(plan);
-        if (plan.undo === undefined) await carryOut(operation, node.run, plan, adding.given);
+        if (plan.undo === undefined)
+            await carryOut({ ...operation, prefetched: adding.prefetch?.path }, node.run, plan, adding.given);
         else {
             await undoJoin(operation, plan.undo);
             const afresh = await lookAgain(addition(adding), way);
@@ -95,6 +100,9 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
         const found = await foundReady(operation, node.run);
         await recordResource(operation, found.memberId, node.run.program.lifecycleOf(node.inputs.owner));
         if (node.progress.origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
+        const unsealed = unsealedWarning(operation.hostFacts);
+        if (unsealed !== undefined)
+            operation.log.line(`warning: ${unsealed}; see ${documentPath("guides/first-controller.md")}`, "quiet");
         return { id: idOf(operation), found };
     } catch (error) {
         throw adding.failed(operation, error);

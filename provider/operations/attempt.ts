@@ -58,6 +58,8 @@ export interface Work<P extends Plan, T> extends Looking<P | Nothing<T> | Refusa
     readonly act: (decided: Decided<P>, way: Way) => Promise<T | Rest<T>>;
     /** Replaces `act` if the only controller cannot start and the program allows giving the cluster up. Default: fail. */
     readonly abandon?: (refusal: MkeError) => Promise<T>;
+    /** Slow preparation that needs no lock. It runs after the first decision, and must not change the node or the cluster. */
+    readonly prepare?: (session: Session, decided: Decided<P>) => Promise<void>;
     /** What it locks, by the first look; default the node and its machine. */
     readonly locks?: (situation: Situation, session: Session) => Locked;
     /** Names of the nodes that this run changes first; default none. */
@@ -191,6 +193,7 @@ async function twoLooks<P extends Plan, T>(node: Node, session: Session, work: W
     if (isNothing(plan)) return { done: nothing(plan, session) };
     if (isRefusal(plan) && !(await leftToLock(session, plan, wasChanging))) return { refused: plan };
 
+    if (!isRefusal(plan)) await work.prepare?.(session, { situation, plan });
     const locked = work.locks?.(situation, session) ?? nodeAndMachine(situation, node.state);
     const act = async (): Promise<End<T>> => {
         const end = await underLock(session, locked, async (held): Promise<End<T | Rest<T>>> => {

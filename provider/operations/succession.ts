@@ -29,6 +29,7 @@ import { removeDead } from "./remove-dead";
 import type { Session } from "./session";
 import type { Decided } from "./settled";
 import { onHost, operationOf, type Way } from "./under-lock";
+import { Prefetch } from "./prefetch";
 
 type SuccessorPlan = AddOnHost & {
     readonly succession: Succession;
@@ -36,16 +37,27 @@ type SuccessorPlan = AddOnHost & {
     readonly blocking: readonly DepartingNode[];
 };
 
-/**
- * Adds a node. If dead predecessors block its join, checks the new host, removes them, and starts over (safety.md 25). `tried`: hosts
- * whose removal this call has already attempted.
- */
-export function addAsSuccessor(adding: Addition, tried: readonly string[] = []): Promise<Added> {
+/** Adds a node. If dead predecessors block its join, checks the new host, removes them, and starts over (safety.md 25). */
+export async function addAsSuccessor(adding: Addition): Promise<Added> {
+    const { inputs, run } = adding.node;
+    const prefetch = new Prefetch();
+    if (inputs.role !== "worker") run.addingControllers.add(inputs);
+    try {
+        return await addAfter({ ...adding, prefetch }, []);
+    } finally {
+        run.addingControllers.delete(inputs);
+        await prefetch.discard();
+    }
+}
+
+/** `tried`: hosts whose removal has already been attempted. */
+function addAfter(adding: Addition, tried: readonly string[]): Promise<Added> {
     const node = { ...adding.node, inputs: adding.node.run.program.withRoomToReplace(adding.node.inputs) };
     const own = { ...adding, node };
     return attempt<SuccessorPlan, Added>(node, {
         ...addition(own),
         decide: (session, seen) => decide(own, session, seen, tried),
+        prepare: async (session, decided) => adding.prefetch?.start(session, decided),
         act: async (decided, way) => {
             const { situation, plan } = decided;
             if (plan.steps.kind !== "join") return addition(own).act(decided, way);
@@ -62,7 +74,7 @@ export function addAsSuccessor(adding: Addition, tried: readonly string[] = []):
                     );
                     await removeDead(way.session, dead, removalInputs(way.session, situation, dead));
                 }
-                return addAsSuccessor(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
+                return addAfter(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
             });
         },
     });

@@ -34,6 +34,18 @@ export class KnownControllers {
      * not known yet, give all hosts that the program names: what was said about them leads to an id.
      */
     of(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
+        return this.follow(clusterId, hosts).controllers;
+    }
+
+    /** The ID of a cluster that these hosts are linked to in the same way. */
+    clusterOf(hosts: readonly string[]): string | undefined {
+        return this.follow(undefined, hosts).ids[0];
+    }
+
+    private follow(
+        clusterId: string | undefined,
+        hosts: readonly string[],
+    ): { controllers: ControllerAddress[]; ids: string[] } {
         const found = new Map<string, ControllerAddress>();
         const reached: Reached = { ids: new Set(clusterId === undefined ? [] : [clusterId]), hosts: new Set(hosts) };
         const left = new Set([...this.mentions.values()].filter((mention) => !contradicts(mention, clusterId)));
@@ -49,7 +61,7 @@ export class KnownControllers {
                 }
             }
         }
-        return [...found.values()];
+        return { controllers: [...found.values()], ids: [...reached.ids] };
     }
 }
 

@@ -3,6 +3,7 @@ import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { keyIn, type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
 import type { NodeOutputs } from "../state/outputs";
+import type { Ticket } from "../model/bootstrap";
 
 /** A component as the current program declares it. */
 export interface Component {
@@ -28,6 +29,7 @@ interface Resource {
     /** From the stored inputs, which follow a change of resource options even without an update. */
     readonly storedLifecycle: Lifecycle | undefined;
     readonly hasDefaultLimit: boolean;
+    readonly ticket: Ticket | undefined;
 }
 
 /**
@@ -49,7 +51,9 @@ export class Program {
         const lifecycle = lifecycleIn(inputs["lifecycle"]);
         const storedLifecycle = "owner" in olds ? lifecycleIn(olds["lifecycle"]) : undefined;
         const hasDefaultLimit = isMissing(bagOf(given["cluster"])["maxControllers"]);
-        this.resources.set(owner, { host, lifecycle, storedLifecycle, hasDefaultLimit });
+        const { id, urn } = bagOf(bagOf(given["intent"])["ticket"]);
+        const ticket = typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
+        this.resources.set(owner, { host, ticket, lifecycle, storedLifecycle, hasDefaultLimit });
         // The engine checks a second time once it has accepted a replacement, which `protect` prevents.
         for (const one of this.replacements.values()) one.isConfirmed ||= one.owner === owner;
         if (lifecycle.component !== undefined) this.declare(lifecycle.component, bagOf(given["intent"]), cluster);
@@ -95,6 +99,10 @@ export class Program {
 
     lifecycleOf(owner: string): Lifecycle {
         return this.resources.get(owner)?.lifecycle ?? {};
+    }
+
+    ticketOf(owner: string): Ticket | undefined {
+        return this.resources.get(owner)?.ticket;
     }
 
     componentOf(owner: string): Component | undefined {

@@ -23,6 +23,8 @@ export class Run {
     readonly program = new Program();
     readonly silent = new SilentHosts();
     readonly beside = new Beside();
+    /** Controllers that are being added. */
+    readonly addingControllers = new Set<NodeInputs>();
     /**
      * Ids of clusters whose last controller was removed. It is the record for what the same `destroy` deletes later; for the last
      * controller itself, whose removal may be killed half-way, the record is in its machine's marker.

@@ -4,19 +4,29 @@ import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { getKubeconfigOutput } from "../functions";
-import { declareIntent } from "../intent";
+import { declareIntent, declareTicket } from "../intent";
 import { refuseSkippedRemoval } from "../options";
 import { sdk } from "../program-sdk";
 import { driftOf } from "./drift";
 import { type Hosts, inItsPlace, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
+import { lift } from "../lift";
+import { ProgramError } from "../program-error";
+import { Bootstrap } from "./bootstrap";
 
 /** What the nodes of a control plane have in common, and each host may have otherwise. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
 
 /** Inputs of a controller, for all of them, and the hosts. */
 export interface MkeControlPlaneArgs extends ControllerInputs {
-    /** Addresses, or a record by keys of your own. At least one is a controller already, unless `cluster.controllers` names one. */
+    /** Addresses, or a record by keys of your own. At least one is a controller already, unless `cluster.controllers` names one or `bootstrap` is set. */
     hosts: Hosts<ControllerInputs>;
+    /**
+     * Creates a plain k0s cluster on the first host if every host is reachable and blank. This happens at most once, so the option can
+     * stay in the program. Requires `k0s.version`; the official release is downloaded and verified unless `k0s` specifies a source.
+     * Enables node-local load balancing unless `k0sConfig` has an external address or disables it. `cluster.controllers` then adds to
+     * the hosts. MKE clusters are installed by mkectl instead. Default `false`.
+     */
+    bootstrap?: boolean;
     /** Makes the machine of each host. Default: the machines are there. */
     machine?: MakeMachine;
     /**
@@ -52,7 +62,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // Its nodes inherit these options.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super("mke:index:ControlPlane", name, {}, opts);
-        const { hosts, machine, strategy, onDestroy, cluster: _, ...shared } = args;
+        const { hosts, machine, strategy, onDestroy, bootstrap = false, cluster: _, ...shared } = args;
+        requireBoolean(name, bootstrap);
         const inPlace = strategy === "in-place";
         const nodes = new Map<string, MkeControllerNode>();
         // In place they are a chain; else all wait for the first, which is the last to go.
@@ -78,9 +89,17 @@ export class MkeControlPlane extends sdk.ComponentResource {
         for (const place of places) {
             const { key, name: child, opts: own, ...inputs } = inPlace ? inItsPlace(place, onMachine(place)) : place;
             const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
+            const nodeArgs: MkeControllerNodeArgs = { ...shared, ...inputs, cluster, onLastController };
+            if (bootstrap && nodes.size === 0) {
+                const machines = [{ triggers: nodeArgs.triggers, opts: own }, ...places.slice(1)];
+                declareTicket(
+                    this,
+                    new Bootstrap(`${name}-bootstrap`, { name: child, args: nodeArgs }, machines, this),
+                );
+            }
             const node = new MkeControllerNode(
                 child,
-                { ...shared, ...inputs, cluster, onLastController },
+                nodeArgs,
                 sdk.mergeOptions(own, { parent: this, dependsOn: before() }),
             );
             nodes.set(key, node);
@@ -99,6 +118,12 @@ export class MkeControlPlane extends sdk.ComponentResource {
 
 type Controller = Place<ControllerInputs>;
 
+/** An Output or the string "false" would count as true. */
+function requireBoolean(name: string, bootstrap: unknown): void {
+    if (typeof bootstrap === "boolean") return;
+    throw new ProgramError({ what: `\`bootstrap\` of ${JSON.stringify(name)} must be a plain true or false` });
+}
+
 /** A successor that keeps the name or the private address is created after its predecessor is deleted. */
 function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean {
     return nodeName !== undefined || privateAddress !== undefined || opts?.deleteBeforeReplace === true;
@@ -107,14 +132,19 @@ function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean 
 /** The cluster as its controllers are to see it. */
 function clusterOf(
     places: readonly Controller[],
-    { cluster, connection = {}, strategy, onDestroy }: MkeControlPlaneArgs,
+    { cluster, connection = {}, strategy, onDestroy, bootstrap }: MkeControlPlaneArgs,
 ): ClusterArgs {
     const least = strategy === "in-place" ? places.length - 1 : places.length;
+    const hosts = places.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own }));
+    const listed = cluster?.controllers;
     return {
-        controllers: places.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own })),
+        controllers: hosts,
         connection,
         minControllers: Math.max(least, 1),
         ...defined({ ...cluster }),
+        // A bootstrap must probe both.
+        ...(bootstrap === true &&
+            listed !== undefined && { controllers: lift(listed, (list) => [...new Set([...list, ...hosts])]) }),
         ...(onDestroy === "reset" && { minControllers: 1 }),
     };
 }

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isTree, type Tree, treeOf } from "../tree";
 import { lacksUnicastPeer, takeHostParts } from "./host-parts";
 import { k0sYaml, parseK0sYaml } from "./yaml";
+import { externalHostOf } from "./api-address";
 
 export interface JoinerAddresses {
     /** For `spec.api.address` and `spec.storage.etcd.peerAddress`. */
@@ -22,6 +23,12 @@ export function configForJoiner(
     takeHostParts(config, own.address);
     const merged = merge(withAddresses(config, own.address), user ?? {});
     return k0sYaml(merged);
+}
+
+/** Several controllers need load balancing, so a new cluster without an external address defaults to the node-local kind. */
+export function configForNewCluster(user: Readonly<Record<string, unknown>> = {}): Tree {
+    const nodeLocal = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
+    return merge(externalHostOf(user) === undefined ? nodeLocal : {}, user);
 }
 
 /** What a person should know about the k0s.yaml that such a controller gets, a clause each; never a value. */

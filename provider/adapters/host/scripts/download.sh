@@ -6,6 +6,7 @@
 [ ! -d "$FILE" ] || fail "$FILE is a directory"
 directory=$(dirname "$FILE")
 mkdir -p "$directory"
+rm -f "$directory"/.pulumi-mke-upload-*
 temporary=$(mktemp "$directory/.pulumi-mke-upload-XXXXXX")
 trap 'rm -f "$temporary"' EXIT
 trap 'exit 143' HUP INT TERM

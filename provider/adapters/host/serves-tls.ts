@@ -1,0 +1,29 @@
+import { connect } from "node:tls";
+import type { Deadline } from "../../basics/deadline";
+import { ConnectionError, TimeoutError } from "../../basics/errors";
+import type { HostPort } from "../k0s/api-address";
+import type { HostView } from "./index";
+
+/**
+ * Whether a TLS handshake from the host to that address succeeds. An open port proves nothing, because a load balancer accepts
+ * connections without any backend. No data is sent, so the certificate is not verified.
+ */
+export async function servesTls(from: HostView, { host, port }: HostPort, deadline: Deadline): Promise<boolean> {
+    const socket = await from.connect(host, port, deadline).catch((error: unknown) => {
+        if (error instanceof ConnectionError || error instanceof TimeoutError) return undefined;
+        throw error;
+    });
+    if (socket === undefined) return false;
+    const tls = connect({ socket, rejectUnauthorized: false });
+    const timer = setTimeout(() => tls.destroy(), deadline.remaining);
+    try {
+        return await new Promise<boolean>((resolve) => {
+            tls.once("secureConnect", () => resolve(true));
+            tls.on("error", () => resolve(false)).once("close", () => resolve(false));
+        });
+    } finally {
+        clearTimeout(timer);
+        tls.destroy();
+        socket.destroy();
+    }
+}

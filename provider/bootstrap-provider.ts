@@ -1,0 +1,61 @@
+import { isDeepStrictEqual } from "node:util";
+import { asOperation } from "./basics/engine";
+import type { Problem } from "./inputs/shape";
+import { type Bag, bagOf, isMissing, UNKNOWN } from "./model/bag";
+import type { NodeProvider } from "./node-provider";
+
+/** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
+const STORED = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
+
+/** Loaded on first use, so that a preview does not load SSH. */
+const load = {
+    check: () => require("./inputs/check") as typeof import("./inputs/check"),
+    state: () => require("./state/outputs") as typeof import("./state/outputs"),
+    ticket: () => require("./operations/bootstrap/ticket") as typeof import("./operations/bootstrap/ticket"),
+};
+
+/**
+ * The resource whose ID is the bootstrap ticket; its inputs are those of the first node. Only `create` issues a ticket, `diff` never
+ * replaces the resource and `read` never drops it, so a stack gets one ticket (safety.md 27).
+ */
+export const bootstrapProvider: NodeProvider = {
+    check(_olds, news) {
+        const { inputs, failures } = load.check().check("controller", news);
+        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news)] });
+    },
+    diff: (_id, olds, news) =>
+        Promise.resolve({ changes: hasNewLogin(olds, news), replaces: [], deleteBeforeReplace: false }),
+    async create(inputs) {
+        const { id, hostKey } = await asOperation(() =>
+            load.ticket().issueTicket(load.check().completeInputs("controller", inputs)),
+        );
+        const stored = Object.fromEntries(STORED.map((name) => [name, inputs[name]]));
+        return { id, outs: load.state().encodeOutputs({ ...stored, hostKey }) };
+    },
+    read: (id, props) => Promise.resolve({ id, props }),
+    // Pulumi encrypts an output only if the input of the same name is secret, so no old value that may be secret is carried over.
+    update: (_id, olds, { connection, k0s }) => Promise.resolve({ outs: { ...olds, connection, k0s } }),
+    async delete(id, outs) {
+        const hostKey = typeof outs["hostKey"] === "string" ? outs["hostKey"] : undefined;
+        await asOperation(() =>
+            load.ticket().revokeTicket(load.check().completeInputs("controller", outs), { id, hostKey }),
+        );
+    },
+};
+
+function hasNewLogin(olds: Bag, news: Bag): boolean {
+    return !isDeepStrictEqual(olds["connection"], news["connection"]);
+}
+
+function bootstrapFailures({ k0s, mke }: Bag): Problem[] {
+    const failures: Problem[] = [];
+    if (k0s !== UNKNOWN && isMissing(bagOf(k0s)["version"])) {
+        failures.push({ property: "k0s.version", reason: 'is required with bootstrap, for example "v1.36.3+k0s.2"' });
+    }
+    if (!isMissing(bagOf(mke)["keyPath"])) {
+        const reason =
+            "cannot be combined with bootstrap, which creates plain k0s. MKE clusters are installed and upgraded by mkectl";
+        failures.push({ property: "mke.keyPath", reason });
+    }
+    return failures;
+}

@@ -1,0 +1,145 @@
+/** Whether a new cluster may be created on a host (safety.md 27). */
+import { isSameMachine } from "../../model/addresses";
+import { ticketOn } from "../../model/bootstrap";
+import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { unsupportedVersion } from "../../model/k0s-version";
+import { partsOf } from "../../model/owner";
+import { refuseName } from "../host/collisions";
+import { refuseForeignContent } from "../host/directories";
+import { nodeNameOf, peerAddressOf } from "../host/names";
+import { preflightFor, preflightProblems } from "../host/preflight";
+import { markerOf } from "../state/identity";
+import { hasK0sData, unitOf } from "../state/scenario";
+import { checkGuards } from "./guards";
+import { type Refusal, refuse } from "./refusal";
+
+export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
+
+export interface Survey {
+    readonly first: SurveyedHost;
+    /** The other listed controllers. Incomplete if one of them serves a cluster. */
+    readonly others: readonly SurveyedHost[];
+    /** `spec.api.externalAddress`, if a TLS server responds there. */
+    readonly servedAt?: string | undefined;
+}
+
+export interface BootstrapPlan {
+    readonly kind: "bootstrap";
+    readonly host: HostFacts;
+    readonly nodeName: string;
+    readonly peerAddress: string;
+    readonly version: string;
+    /** Other hosts with an unused ticket of this stack, left by a run in which they were first. */
+    readonly staleTickets: readonly HostFacts[];
+}
+
+export type BootstrapDecision = BootstrapPlan | { readonly kind: "exists"; readonly why: string } | Refusal;
+
+const MAKE_BLANK =
+    "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
+    "For a new cluster, every listed host must be reachable and blank.";
+
+/** Why the program or the state rules a bootstrap out. `knownCluster`: the ID that the state links to these hosts. */
+export function declaredCluster({ cluster, adopt }: NodeInputs, knownCluster?: string): string | undefined {
+    if (cluster.id !== undefined || cluster.caFingerprint !== undefined) return "the program pins an existing cluster";
+    if (adopt === "required") return 'adopt is "required"';
+    return knownCluster && `the state has nodes of cluster ${knownCluster}`;
+}
+
+export function planBootstrap(
+    { first, others, servedAt }: Survey,
+    inputs: NodeInputs,
+    knownCluster?: string,
+): BootstrapDecision {
+    const isOwn = (host: HostFacts): boolean =>
+        partsOf(ticketOn(host)?.owner ?? "").stack === partsOf(inputs.owner).stack;
+    // Its etcd has started, so finishing the bootstrap creates nothing new.
+    if (responds(first) && isOwn(first) && hasEtcdLog(first)) return planOn(first, inputs, []);
+
+    const serving = [first, ...others].find(servesCluster);
+    const why = declaredCluster(inputs, knownCluster) ?? (serving && `${serving.address} is a running controller`);
+    if (why !== undefined) return { kind: "exists", why };
+
+    const peers = others.filter((host) => !(responds(host) && responds(first) && isAlias(host, first)));
+    const staleTickets = peers.filter(responds).filter((host) => isOwn(host) && !holdsK0s(host));
+    const obstacles = [
+        ...(responds(first) && isOwn(first) ? [] : obstaclesOn(first)),
+        ...peers.filter((host) => !staleTickets.some((stale) => stale === host)).flatMap(obstaclesOn),
+        ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
+    ];
+    if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
+    return refuseUnfit(first, inputs) ?? planOn(first, inputs, staleTickets);
+}
+
+export function refuseBootstrap(evidence: readonly string[]): Refusal {
+    return {
+        ...refuse("cannot bootstrap: a cluster may already exist", evidence, "bootstrap-refused"),
+        advice: MAKE_BLANK,
+    };
+}
+
+export function responds(host: SurveyedHost): host is HostFacts {
+    return !("unreachable" in host);
+}
+
+export function servesCluster(host: SurveyedHost): boolean {
+    if (!responds(host) || ticketOn(host) !== undefined) return false;
+    return host.status.state === "answers" && host.status.role === "controller";
+}
+
+export function holdsK0s(host: HostFacts): boolean {
+    return unitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
+}
+
+function hasEtcdLog({ data }: HostFacts): boolean {
+    return data.etcdDatabase && data.etcdIds !== undefined;
+}
+
+function isAlias(host: HostFacts, first: HostFacts): boolean {
+    return host.machineId === first.machineId && isSameMachine(host, first);
+}
+
+function obstaclesOn(host: SurveyedHost): string[] {
+    if (!responds(host)) return [`${host.address}: unreachable: ${host.unreachable}`];
+    const marker = markerOf(host);
+    const found = [
+        ticketOn(host) && `${marker?.owner} has begun a bootstrap on it`,
+        holdsK0s(host) ? "it has a k0s service or k0s data" : undefined,
+        marker && `it is marked as a node of cluster ${marker.clusterId}`,
+        checkGuards({ host })?.what,
+    ].find((one) => one !== undefined);
+    return found === undefined ? [] : [`${host.address}: ${found}`];
+}
+
+function refuseUnfit(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
+    // An interrupted bootstrap has passed these checks, and has since used disk space and written files.
+    if (ticketOn(host)?.operation !== undefined) return undefined;
+    const problems = [
+        ...preflightProblems(host, preflightFor(inputs, ""), inputs.role),
+        ...(host.init === "other" ? ["neither systemd nor OpenRC is running"] : []),
+    ];
+    if (problems.length === 0)
+        return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
+    const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
+    return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
+}
+
+function planOn(host: HostFacts, inputs: NodeInputs, staleTickets: readonly HostFacts[]): BootstrapPlan | Refusal {
+    const { version } = inputs.k0s;
+    if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);
+    const unsupported = unsupportedVersion(version);
+    if (unsupported !== undefined) return refuse(unsupported, [], "version-mismatch");
+    const peer = peerAddressOf(host, inputs);
+    if (!peer.ok) return { ...refuse(peer.why, []), advice: "Correct `privateAddress`." };
+    const nodeName = nodeNameOf(host, inputs);
+    return (
+        checkGuards({ host }) ?? { kind: "bootstrap", host, nodeName, peerAddress: peer.address, version, staleTickets }
+    );
+}
+
+/** For a controller that another tool installed first. Adoption changes no service, so this is only a warning (safety.md 6). */
+export function unsealedWarning({ units: { controller } }: HostFacts): string | undefined {
+    if (controller === undefined || controller.args.some((arg) => /^--token-file(=|$)/.test(arg))) return undefined;
+    return "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data";
+}

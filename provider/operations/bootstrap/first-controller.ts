@@ -1,0 +1,102 @@
+import type { HostView } from "../../adapters/host";
+import { configForNewCluster } from "../../adapters/k0s/config";
+import { RefusedError } from "../../basics/errors";
+import {
+    type BootstrapDecision,
+    type BootstrapPlan,
+    planBootstrap,
+    refuseBootstrap,
+} from "../../decide/plans/bootstrap";
+import { isRefusal, type Refusal } from "../../decide/plans/refusal";
+import { NO_CLUSTER_YET, NO_TICKET, type Ticket, ticketOn } from "../../model/bootstrap";
+import type { NodeInputs } from "../../model/inputs";
+import { shellWord } from "../../model/intent";
+import { bootstrapController } from "../../pipelines/bootstrap-controller";
+import type { Founder } from "../../stages/service/first-controller";
+import type { Addition } from "../add-node";
+import { refusedBy } from "../refused";
+import { type Node, openTarget, probeTarget } from "../session";
+import { survey } from "./survey";
+import { machineFor, rollBack } from "./ticket";
+
+/** Locks live in the cluster. Until it exists, the check of the marker before each change on the host takes their place. */
+const NO_LOCK: Founder["held"] = { prove: () => Promise.resolve(), record: () => Promise.resolve(), found: undefined };
+
+/**
+ * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.
+ * Returns undefined if the node has to join an existing cluster instead.
+ */
+export async function bootstrapWith(ticket: Ticket, node: Node): Promise<Addition["mark"] | undefined> {
+    if (ticket.id === NO_TICKET) return undefined;
+    const { inputs, run } = node;
+    const target = openTarget(node);
+    const host = await probeTarget(target, node);
+    if (ticketOn(host)?.token !== ticket.id) return undefined;
+
+    const listed = [inputs.host, ...inputs.cluster.controllers.map((one) => one.host)];
+    const decide = async (): Promise<BootstrapDecision> => {
+        const plan = planBootstrap(await survey(target, inputs), inputs, run.controllers.clusterOf(listed));
+        return plan.kind === "bootstrap" ? (refuseRival(plan, ticket) ?? plan) : plan;
+    };
+    const plan = await decide();
+    if (isRefusal(plan)) throw refusedBy({ ...plan, begun: true }, inputs.host);
+    if (plan.kind === "exists") {
+        await rollBack(target, inputs, host);
+        return undefined;
+    }
+    const founder = founderOf(target, inputs, plan);
+    await bootstrapController(founder, async () => {
+        const again = await decide();
+        if (again.kind === "bootstrap") return;
+        throw refusedBy({ ...(isRefusal(again) ? again : refuseBootstrap([again.why])), begun: true }, inputs.host);
+    });
+    run.tokens.remember({ token: ticket.id });
+    return { token: ticket.id, installedBinary: founder.progress.installedBinary };
+}
+
+/** Issuing this ticket removed all others, so any other is newer, and from a stack of the same name in another backend. */
+function refuseRival({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Refusal | undefined {
+    const taken = [...staleTickets, ...(ticketOn(host)?.token === id ? [] : [host])];
+    if (taken.length === 0) return undefined;
+    return refuseBootstrap(taken.map(({ address }) => `${address}: another run has begun a bootstrap on it`));
+}
+
+function founderOf(
+    target: HostView,
+    inputs: NodeInputs,
+    { host, nodeName, peerAddress, version }: BootstrapPlan,
+): Founder {
+    return {
+        ...machineFor(target, inputs, host),
+        nodeName,
+        peerAddress,
+        version,
+        token: ticketOn(host)?.token ?? "",
+        begunBefore: true,
+        held: NO_LOCK,
+        cluster: { config: configForNewCluster(inputs.k0sConfig), helperFacts: { clusterId: NO_CLUSTER_YET } },
+    };
+}
+
+export type BootstrapDryRun =
+    Exclude<BootstrapDecision, BootstrapPlan> | (BootstrapPlan & { readonly steps: readonly string[] });
+
+/** What `bootstrap: true` would do in a new stack whose first node has these inputs. Changes nothing. */
+export async function dryRunBootstrap(inputs: NodeInputs): Promise<BootstrapDryRun> {
+    const target = openTarget({ inputs, state: {} });
+    const plan = planBootstrap(await survey(target, inputs), inputs);
+    if (plan.kind !== "bootstrap") return plan;
+    return { ...plan, steps: bootstrapController.titles(founderOf(target, inputs, plan), () => Promise.resolve()) };
+}
+
+/** Replaces the advice to set `bootstrap`, for a component that has it set. */
+export function ticketSpent({ urn }: Ticket, { details }: RefusedError): RefusedError {
+    return new RefusedError({
+        ...details,
+        what: "no listed host runs a controller, and this host holds no bootstrap ticket: a stack creates its cluster only once",
+        advice:
+            "If the cluster runs on other hosts, add one of them to `cluster.controllers`. If it is lost, restore a backup. " +
+            `If the stack has no nodes, create a new, empty cluster with \`pulumi up --replace ${shellWord(urn)}\`.`,
+        topic: "bootstrap-spent",
+    });
+}

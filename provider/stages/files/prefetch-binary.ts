@@ -1,0 +1,29 @@
+import { posix } from "node:path";
+import type { Deadline } from "../../basics/deadline";
+import { MkeError, reasonOf } from "../../basics/errors";
+import type { HostOperation } from "../operation";
+import { answer, stage } from "../stage";
+import { copyFromHelper, putBinary } from "./stage-binary";
+
+type Prefetching = Pick<HostOperation, "inputs" | "log" | "target" | "hostFacts" | "cluster" | "clusterFacts">;
+
+/** Named like an unfinished upload, so that the next upload or download removes what a killed run left. */
+const NAME = ".pulumi-mke-upload-prefetched";
+
+/** Copies k0s to a temporary file on the host and returns its path. After a failure, the join copies it again and reports why. */
+export const prefetchBinary = stage(
+    "copying k0s in advance",
+    ({ timeouts }) => timeouts.binary,
+    async (operation: Prefetching, deadline: Deadline) => {
+        const path = posix.join(posix.dirname(operation.inputs.k0s.installPath), NAME);
+        try {
+            return answer<string | undefined>(
+                path,
+                await putBinary(operation, path, deadline, () => copyFromHelper(operation, path, deadline)),
+            );
+        } catch (error) {
+            if (!(error instanceof MkeError)) throw error;
+            return answer<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);
+        }
+    },
+);

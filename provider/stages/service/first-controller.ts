@@ -1,0 +1,147 @@
+import { installFlags } from "../../adapters/k0s/install-flags";
+import { TOKEN_PATH } from "../../adapters/k0s/paths";
+import { argumentsIn, unitPath, withArguments } from "../../adapters/k0s/unit-file";
+import { openHost } from "../../adapters/ssh/pool";
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { silentLog } from "../../basics/log";
+import { readCluster } from "../../cluster/cluster-view";
+import { connectCluster } from "../../cluster/helper";
+import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
+import type { OperationRecord } from "../../model/host";
+import type { Installation } from "../operation";
+import { markHost } from "../record-operation";
+import { answer, stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+import { putContent } from "./file-content";
+import { installWith, writeBlankToken, writeJoinGuard } from "./install-service";
+import { requireServiceStays } from "./service-stays";
+
+/** The first controller of a cluster that does not exist yet. */
+export interface Founder extends Installation {
+    readonly version: string;
+}
+
+const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
+const WAITING = "waiting for the new cluster";
+const SEALING = "sealing the first controller";
+const RESTARTS_TO_GIVE_UP = 3;
+
+export const recordBootstrap = stage(
+    "recording the operation",
+    COMMAND_SECONDS,
+    (founder: Founder, deadline: Deadline) => markHost(founder, recordOf(founder), deadline),
+);
+
+/** Without a token file, k0s creates a cluster. The service of an interrupted run is replaced: its flags may be why it failed. */
+export const installFirstService = stage("installing k0s", COMMAND_SECONDS, (founder: Founder, deadline: Deadline) => {
+    const { inputs, peerAddress, hostFacts } = founder;
+    const more = [
+        ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
+        ...(hostFacts.units.controller === undefined ? [] : ["--force"]),
+    ];
+    const flags = installFlags(inputs, peerAddress, more).filter((flag) => flag !== TOKEN_FLAG);
+    return installWith(founder, flags, deadline);
+});
+
+/** Returns the cluster's ID. */
+export const waitForCluster = stage(
+    WAITING,
+    ({ timeouts }) => timeouts.etcdJoin,
+    async (founder: Founder, deadline: Deadline) => {
+        const look = async (): Promise<Look<string>> => {
+            await requireServiceStays(founder, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+            return readClusterId(founder, deadline).catch((error: unknown) => {
+                if (error instanceof MkeError) return { seen: error.details.output ?? reasonOf(error) };
+                throw error;
+            });
+        };
+        const advice =
+            "Check `journalctl -u k0scontroller` on the host, correct the inputs, and run `pulumi up` again.";
+        const id = await waitFor({
+            stage: WAITING,
+            host: founder.inputs.host,
+            deadline,
+            maxInterval: 1000,
+            look,
+            advice,
+        });
+        return answer(id, id);
+    },
+);
+
+async function readClusterId({ inputs }: Founder, deadline: Deadline): Promise<Look<string>> {
+    const { host, connection, dataDir, k0s } = inputs;
+    const candidates = [{ host, connection }];
+    const request = {
+        candidates,
+        target: undefined,
+        pins: {},
+        openHost,
+        log: silentLog,
+        dataDir,
+        k0sPath: k0s.installPath,
+    };
+    const cluster = await connectCluster(request, deadline);
+    try {
+        const { etcdMembers, helper } = await readCluster(cluster, {}, deadline);
+        const isPublished = etcdMembers.some(({ memberId }) => memberId === helper.memberId);
+        return isPublished ? { done: helper.clusterId } : { seen: "its EtcdMember does not exist yet" };
+    } finally {
+        cluster.close();
+    }
+}
+
+/**
+ * Makes the service the same as a joined controller's: without etcd data, k0s fails on the placeholder token instead of creating
+ * another cluster. The flag matters only at the next start, so k0s is not restarted.
+ */
+export const sealService = stage(
+    SEALING,
+    COMMAND_SECONDS,
+    async (founder: Founder, deadline: Deadline) => {
+        const { target, hostFacts } = founder;
+        const init = hostFacts.init === "openrc" ? "openrc" : "systemd";
+        const path = unitPath(init, "controller");
+        const unit = (await target.readFile(path, deadline))?.toString() ?? "";
+        const args = argumentsIn(unit, init);
+        if (args === undefined) {
+            const advice = "Stop k0s on the host and run `pulumi up` again, which reinstalls the service.";
+            throw new RefusedError({
+                stage: SEALING,
+                host: target.address,
+                what: `cannot find the k0s command in ${path}`,
+                advice,
+            });
+        }
+        await writeBlankToken(founder, deadline);
+        await writeJoinGuard(founder, deadline);
+        if (!args.includes(TOKEN_FLAG)) {
+            await putContent(founder, { path, content: withArguments(unit, init, [...args, TOKEN_FLAG]) }, deadline);
+        }
+        await target.service("reread", "controller", deadline);
+    },
+    { belongsTogether: true },
+);
+
+/** Once the marker names a cluster, it is no ticket any more, but the record of a join that is nearly complete. */
+export const spendTicket = stage(
+    "recording the new cluster",
+    COMMAND_SECONDS,
+    async (founder: Founder, clusterId: string, deadline: Deadline) => {
+        await markHost(
+            { ...founder, cluster: { ...founder.cluster, helperFacts: { clusterId } } },
+            recordOf(founder),
+            deadline,
+        );
+        founder.log.line(
+            `created the cluster. Set \`cluster: { id: "${clusterId}" }\` so that this program never creates another, even if its state is lost`,
+            "quiet",
+        );
+    },
+    { belongsTogether: true },
+);
+
+function recordOf({ token, inputs, nodeName }: Founder): OperationRecord {
+    return { id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
+}
