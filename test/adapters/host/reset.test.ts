@@ -147,6 +147,16 @@ for (const script of ["reset", "clean-up"] as const) {
             ]);
             assert.equal(report.preserved?.length, 8);
         });
+
+        it("preserves a key outside the emptied directories, where a join may have written it", () => {
+            const { seen } = run(script, {
+                dirs: { keys: ["/srv/key"] },
+                layout: LINKED,
+                prepare: "echo secret > /srv/key",
+                check: `cat ${STORE}/*/srv/key`,
+            });
+            assert.deepEqual(seen, ["secret"]);
+        });
     });
 }
 

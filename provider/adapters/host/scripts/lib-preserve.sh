@@ -60,9 +60,8 @@ each_unknown() {
 # each_to_preserve ACTION: calls `ACTION copy|move PATH`.
 each_to_preserve() {
     while IFS= read -r key; do
-        [ -f "$key" ] || continue
-        key=$(resolved "$key")
-        if is_emptied "$key"; then "$1" copy "$key"; fi
+        # Also outside the emptied directories: a key that a join wrote there is deleted with the node's other files.
+        if [ -f "$key" ]; then "$1" copy "$(resolved "$key")"; fi
     done <<END
 $KEYS
 END

@@ -14,7 +14,7 @@ function toPreserve({ files }: SimHost, values: Values): string[] {
             return holdsDisposable ? unknownIn(path, []) : [path];
         });
     return [
-        ...values.lines("KEYS").filter((key) => key.startsWith(`${data}/`) && files.isFile(key)),
+        ...values.lines("KEYS").filter((key) => files.isFile(key)),
         ...unknownIn(data, values.lines("DATA_ENTRIES")),
         ...unknownIn(kubelet, values.lines("KUBELET_ENTRIES")),
     ];
