@@ -3,6 +3,7 @@ import { before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { KUBELET_ROOT } from "../support/mkectl";
 import { assertCluster } from "./checks";
+import { etcdctl } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { bootMachine, c1, c2, c3, c4, c5, type Machine, machineAt, on, PREFLIGHT_FLAGS, w1 } from "./machines";
 import { createMkeConfig, installLikeMkectl, MAX_PODS, MKE_VERSION } from "./mkectl";
@@ -11,9 +12,6 @@ const OLD = [c1, c2, c3] as const;
 const NEW = [c4, c5, machineAt("c6", 16)] as const;
 const w2 = machineAt("w2", 22);
 const SECRET = "stored-before-the-replacement";
-const READ_FROM_ETCD =
-    "cd /var/lib/k0s/pki && etcdctl --endpoints=https://127.0.0.1:2379 --cacert=etcd/ca.crt " +
-    "--cert=apiserver-etcd-client.crt --key=apiserver-etcd-client.key get /registry/secrets/default/kept";
 
 const bootstrap = (machine: Machine): Promise<void> => installLikeMkectl(machine, "controller");
 
@@ -52,8 +50,16 @@ describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap
         );
     });
 
+    it("preserves the old controllers' audit logs, but not the encryption key", async () => {
+        for (const machine of OLD) {
+            const preserved = await on(machine, "find /var/lib/pulumi-mke/preserved -type f");
+            assert.match(preserved, /mke4_audit\.log/);
+            assert.doesNotMatch(preserved, /encryption\.cfg/);
+        }
+    });
+
     it("serves the encrypted Secret through each new controller", async () => {
-        assert.match(await on(c4, READ_FROM_ETCD), /k8s:enc:aescbc:v1:key1/);
+        assert.match(await on(c4, etcdctl("get /registry/secrets/default/kept")), /k8s:enc:aescbc:v1:key1/);
         for (const machine of NEW) {
             const get = `k0s kubectl --server=https://${machine.address}:6443 get secret kept -o jsonpath={.data.value}`;
             assert.equal(await on(machine, `${get} | base64 -d`), SECRET);

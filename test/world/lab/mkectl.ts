@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { parse, stringify } from "yaml";
 import { MKE_CRDS } from "../support/mke-crds";
-import { API_ARGS, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
+import { API_ARGS, AUDIT_DIR, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
 import { eventually } from "./checks";
 import { DISABLED_COMPONENTS, GATEWAY, type Machine, on, PREFLIGHT_FLAGS, send, textOf } from "./machines";
 
@@ -16,6 +16,7 @@ const READY_SECONDS = 300;
 export async function installLikeMkectl(machine: Machine, kind: keyof typeof PROFILES, via?: Machine): Promise<void> {
     await send(machine, process.env["K0S_BINARY"] ?? "", "/usr/local/bin/k0s");
     await on(machine, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
+    if (kind === "controller") await on(machine, `mkdir -p ${AUDIT_DIR}`);
     const files = {
         ...(kind === "controller" && { ...FILES, "/etc/k0s/k0s.yaml": await k0sYaml(machine) }),
         ...(via && { "/etc/k0s/k0stoken": await on(via, `k0s token create --role=${kind}`) }),
@@ -29,7 +30,7 @@ export async function installLikeMkectl(machine: Machine, kind: keyof typeof PRO
         ...(via ? ["--token-file=/etc/k0s/k0stoken"] : []),
     ];
     await on(machine, `k0s install ${kind} ${flags.join(" ")}`);
-    if (kind === "controller") await on(machine, `chown kube-apiserver ${Object.keys(FILES).join(" ")}`);
+    if (kind === "controller") await on(machine, `chown kube-apiserver ${AUDIT_DIR} ${Object.keys(FILES).join(" ")}`);
     await on(machine, "k0s start");
     await eventually(READY_SECONDS, async () => {
         await on(via ?? machine, `k0s kubectl wait --for=condition=Ready node/${machine.name}`);

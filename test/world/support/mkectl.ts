@@ -2,6 +2,8 @@
 
 export const KUBELET_ROOT = "/var/lib/kubelet";
 export const PROFILES = { controller: "mke-default-manager", worker: "mke-default-worker" } as const;
+/** Writable by the API server. Current MKE versions use /var/log/k0s/audit; inside the data directory, a reset has to preserve it. */
+export const AUDIT_DIR = "/var/lib/k0s/audit";
 export const ENCRYPTION_CONFIG = "/var/lib/k0s/encryption.cfg";
 
 /** `spec.api.extraArgs` of k0s.yaml, with auditing enabled. */
@@ -9,7 +11,7 @@ export const API_ARGS = {
     "authentication-config": "/var/lib/k0s/oidc-config.yaml",
     "encryption-provider-config": ENCRYPTION_CONFIG,
     "audit-policy-file": "/var/lib/k0s/mke4_audit_policy.yaml",
-    "audit-log-path": "/var/lib/k0s/mke4_audit.log",
+    "audit-log-path": `${AUDIT_DIR}/mke4_audit.log`,
     profiling: "false",
 } as const;
 
