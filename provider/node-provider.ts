@@ -11,6 +11,7 @@ import type { NodeOutputs } from "./state/outputs";
 import { toldOnce } from "./basics/told-once";
 import type { Run } from "./run/run";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
+import { requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
 
 /** What the operations on a real machine offer. The bags are Pulumi's own and carry `__provider` besides. */
 export interface Operations {
@@ -56,7 +57,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         // Without an id Pulumi takes the resource out of its state.
         return found === undefined || props === undefined
             ? {}
-            : { id: found, props: load.state().encodeOutputs(props) };
+            : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
     return {
         async check(olds, news) {
@@ -73,6 +74,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 run.permissions.remember(kind, withLogins({ ...news, owner }));
             }
             const result = load.diff().diff(olds, news);
+            requireUpgradePath(olds, news);
             requireInstallableSuccessor(olds, news, result);
             run.program.diffed(load.migrations().migratedOutputs(olds), news, result);
             return result;

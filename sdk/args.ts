@@ -172,6 +172,11 @@ export interface NodeArgs {
     privateAddress?: Input<string>;
     /** Where the k0s program comes from. Default: copied from a controller, in its version. */
     k0s?: Input<K0sArgs>;
+    /**
+     * With `"in-place"`, a node that runs an older k0s than `k0s.version` is drained, upgraded and restarted. Requires `k0s.version`
+     * and plain k0s; MKE is upgraded with mkectl. Default `"never"`.
+     */
+    upgrade?: Input<"never" | "in-place">;
     /** How to read from the registry. */
     registry?: Input<RegistryArgs>;
     /** k0s's data directory. Default `/var/lib/k0s`. Another directory is another node. Error: not absolute, or a directory of the system: a reset empties it. */

@@ -26,6 +26,7 @@ const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
     taints: undefined,
     startupTaints: undefined,
     waitFor: undefined,
+    upgrade: undefined,
     drain: undefined,
     hooks: undefined,
     backup: undefined,

@@ -50,6 +50,7 @@ export interface NodeResult {
     readonly startupTaints: Output<readonly string[] | undefined>;
     /** What a join waits for; undefined means `ready`. */
     readonly waitFor: Output<"ready" | "registered" | undefined>;
+    readonly upgrade: Output<"never" | "in-place" | undefined>;
     readonly drain: Output<DrainInputs>;
     readonly hooks: Output<HookInputs>;
     /** Secret where it holds a passphrase. The default for a worker, which has no use for it. */

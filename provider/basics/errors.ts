@@ -41,9 +41,13 @@ export abstract class MkeError extends Error {
     }
 
     /** A copy of the same class with one more sentence of advice. Concurrent operations may share the original. */
-    advising(sentence: string): this {
+    advising(sentence: string, topic = this.topic): this {
         const { advice } = this.details;
-        const details = { ...this.details, advice: advice === undefined ? sentence : `${advice} ${sentence}` };
+        const details = {
+            ...this.details,
+            ...(topic && { topic }),
+            advice: advice === undefined ? sentence : `${advice} ${sentence}`,
+        };
         const copy = new Error(describe(details), { cause: details.cause });
         Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object);
         return Object.assign(copy, this, { details });

@@ -10,6 +10,8 @@ import type { ClusterConnection } from "./controller";
 import { type EtcdMemberSeen, membersWith } from "./members";
 import type { Heartbeats } from "../model/heartbeats";
 import { askUnlessDead } from "./silent-members";
+import { defined } from "../basics/defined";
+import { upgradeRecordIn } from "../model/upgrade";
 
 /**
  * Milliseconds for one answer of a member's API server. A hung etcd answers 500 after 2 s (observed.md 6); a host without CPU to
@@ -100,6 +102,7 @@ async function see(connection: ClusterConnection, leases: readonly (LeaseObject 
         alarms,
         etcdMembers,
         controlNodes: await controlNodes,
+        ...(await readUpgrade(connection, await controlNodes)),
         ...nodes,
         mke,
     };
@@ -190,4 +193,15 @@ function shows(shown: LeaseObject, written: LeaseObject): boolean {
         shown.holder === written.holder &&
         Number(shown.resourceVersion) >= Number(written.resourceVersion)
     );
+}
+
+/** The record matters, and costs a request, only while versions differ. */
+async function readUpgrade(
+    { kube, helperFacts }: ClusterConnection,
+    controlNodes: ClusterFacts["controlNodes"],
+): Promise<Pick<ClusterFacts, "upgrade">> {
+    const isMixed = controlNodes.some(
+        ({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helperFacts.k0sVersion,
+    );
+    return isMixed ? defined({ upgrade: upgradeRecordIn(await kube.clusterAnnotations()) }) : {};
 }

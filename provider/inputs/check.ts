@@ -98,6 +98,7 @@ export function completeInputs(kind: NodeKind, stored: Bag): NodeInputs {
 function combinations(inputs: Bag, report: Report): void {
     logins(inputs, report);
     k0sSource(bagOf(inputs["k0s"]), report);
+    upgradeVersion(inputs, report);
     backupPlace(bagOf(inputs["backup"]), report);
     registryLogin(bagOf(inputs["registry"]), report);
     directories(inputs, report);
@@ -107,6 +108,14 @@ function combinations(inputs: Bag, report: Report): void {
     cgroups(inputs, report);
     filesInPlace(inputs, report);
     k0sConfiguration(inputs["k0sConfig"], report);
+}
+
+function upgradeVersion({ upgrade, k0s }: Bag, report: Report): void {
+    if (upgrade !== "in-place" || k0s === UNKNOWN) return;
+    const { version } = bagOf(k0s);
+    if (version === undefined) report("k0s.version", 'is required with upgrade: "in-place"');
+    else if (typeof version === "string" && /^v[\d.]+$/.test(version))
+        report("k0s.version", `must name the k0s build, such as ${version}+k0s.0`);
 }
 
 function logins(inputs: Bag, report: Report): void {

@@ -239,6 +239,7 @@ const common: Inputs = {
     },
     privateAddress: { effect: "replace", shape: text(privateAddress) },
     k0s: { effect: "store", shape: k0s, fallback: {} },
+    upgrade: { effect: "store", shape: oneOf("never", "in-place") },
     registry: { effect: "store", shape: registry, fallback: {} },
     dataDir: { effect: "replace", shape: text(directory), fallback: "/var/lib/k0s" },
     kubeletRootDir: { effect: "replace", shape: text(directory) },

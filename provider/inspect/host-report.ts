@@ -12,7 +12,7 @@ import { type Owner, ownerIn } from "./report";
 /** What an operation would do now: its steps, or why it would be refused. */
 export type Foresight =
     | {
-          /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `finish`, `remove`, `end-cluster`, `nothing`. */
+          /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`, `finish`, `remove`, `end-cluster`, `nothing`. */
           readonly does: string;
           /** By the names that the log shows. */
           readonly steps: readonly string[];
@@ -138,6 +138,10 @@ function updating(
             return adding(plan);
         case "finish":
             return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
+        case "upgrade": {
+            const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
+            return { does: "upgrade", steps: stepsOf(plan), notes: [`k0s ${plan.from} to ${plan.to}`, ...deferrals] };
+        }
         case "rebuild":
             return { does: "rebuild", steps: stepsOf(plan), notes: plan.removal.notes };
         case "repair": {

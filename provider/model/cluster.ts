@@ -1,3 +1,5 @@
+import type { UpgradeRecord } from "./upgrade";
+
 /** What one look at a cluster through one of its controllers found. */
 export interface ClusterFacts {
     /** The controller that was asked. Never the target of the operation, except for the last controller. */
@@ -16,6 +18,8 @@ export interface ClusterFacts {
     readonly now: number;
     /** True when the `MkeConfig` CRD exists. */
     readonly mke: boolean;
+    /** Set while controllers run different versions because pulumi-mke is upgrading them. */
+    readonly upgrade?: UpgradeRecord;
     /** Addresses that the helper finds for the names by which workers reach the API; absent: it finds none. */
     readonly resolved?: Readonly<Record<string, readonly string[]>>;
     /** Read from the workers themselves, by Node name. Overrides the Node's annotation. */
@@ -107,6 +111,7 @@ export interface NodeObject {
     readonly machineId: string;
     /** undefined where it has not said. */
     readonly kubeletPort: number | undefined;
+    readonly kubeletVersion?: string;
     readonly labels: Readonly<Record<string, string>>;
     readonly annotations: Readonly<Record<string, string>>;
     readonly taints: readonly NodeTaint[];

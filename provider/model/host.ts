@@ -178,7 +178,7 @@ export interface PutOnHost {
 export interface OperationRecord {
     readonly id: string;
     /** `reinstall`: other settings for its k0s; neither host nor member come or go. */
-    readonly kind: "add" | "remove" | "rebuild" | "reinstall";
+    readonly kind: "add" | "remove" | "rebuild" | "reinstall" | "upgrade";
     readonly owner: string;
     readonly target: string;
     /** Name of its Node; absent in records of older versions. */
@@ -209,7 +209,13 @@ export interface KnownSettings extends NodeSettings {
     readonly variables?: Readonly<Record<string, string>>;
 }
 
-const KINDS: readonly unknown[] = ["add", "remove", "rebuild", "reinstall"] satisfies OperationRecord["kind"][];
+const KINDS: readonly unknown[] = [
+    "add",
+    "remove",
+    "rebuild",
+    "reinstall",
+    "upgrade",
+] satisfies OperationRecord["kind"][];
 
 /** Records lie where people and programs may write. Half of one would explain what it does not know. */
 export function isOperationRecord(value: unknown): value is OperationRecord {

@@ -208,6 +208,7 @@ export interface NodeInputs {
     /** Address for etcd peers and the kubelet; default: `host` if it is an address of the machine, else found on it. */
     readonly privateAddress?: string;
     readonly k0s: K0sSource;
+    readonly upgrade?: "never" | "in-place";
     readonly registry: RegistryInputs;
     readonly dataDir: string;
     readonly kubeletRootDir?: string;

@@ -17,3 +17,22 @@ export function unsupportedVersion(version: string): string | undefined {
     if (!isBeforeMinor(version, OLDEST_MINOR)) return undefined;
     return `k0s ${version} would be installed, and new nodes need 1.${OLDEST_MINOR} or newer`;
 }
+
+/** Negative if `one` is older. Unlike in semver, the build counts: `+k0s.1` follows `+k0s.0`. */
+export function compareVersions(one: string, other: string): number {
+    const [a, b] = [versionParts(one), versionParts(other)];
+    const byNumbers = (x: string, y: string): number => x.localeCompare(y, "en", { numeric: true });
+    const releaseLast = Number(a.prerelease === "") - Number(b.prerelease === "");
+    return (
+        byNumbers(a.core, b.core) || releaseLast || byNumbers(a.prerelease, b.prerelease) || byNumbers(a.build, b.build)
+    );
+}
+
+function versionParts(version: string): Record<"core" | "prerelease" | "build", string> {
+    const [, core = "", prerelease = "", build = ""] = /^v?([^-+]*)([^+]*)(.*)$/.exec(version) ?? [];
+    return { core, prerelease, build };
+}
+
+export function isOlder(one: string, other: string): boolean {
+    return compareVersions(one, other) < 0;
+}

@@ -22,6 +22,8 @@ export const TOPICS = [
     "name-taken",
     "broken-installation",
     "version-mismatch",
+    "upgrade-refused",
+    "upgrade-failed",
     "configuration-files",
     "k0s-settings",
     "living-node",

@@ -24,6 +24,7 @@ import {
     underLock,
     type Way,
 } from "./under-lock";
+import { joinVersion } from "../decide/state/controller-versions";
 
 /** Milliseconds between two looks for a controller that joins. */
 const JOIN_PAUSE = 5_000;
@@ -96,6 +97,11 @@ export function attempt<P extends Plan, T>(node: Node, work: Work<P, T>): Promis
 /** One look, which changes nothing. */
 export function observe<T>(node: Node, answer: (session: Session) => Promise<End<T>>): Promise<T> {
     return untilDone(askerOf(node), "read", (itself) => onTheWay(node, "read", itself, answer));
+}
+
+/** Connects as for a change, but takes no lock. */
+export function withoutLock<T>(node: Node, action: (session: Session) => Promise<End<T>>): Promise<T> {
+    return untilDone(askerOf(node), "change", (itself) => onTheWay(node, "change", itself, action));
 }
 
 function askerOf({ inputs }: Node): { readonly host: string; readonly log: Log } {
@@ -188,6 +194,7 @@ async function twoLooks<P extends Plan, T>(node: Node, session: Session, work: W
     const first = await lookAndDecide(session, work, record);
     if ("again" in first) return first;
     const { plan, situation } = first;
+    if (work.joins === true && avoidNewerHelper(node, situation)) return { again: "helper-newer" };
     // One that began meanwhile counts as well: the engine starts them in no order.
     if (mayChange(plan) && !isQuiet()) return { again: "others-first", first: () => untilEnded(others, log) };
     if (isNothing(plan)) return { done: nothing(plan, session) };
@@ -211,6 +218,15 @@ async function twoLooks<P extends Plan, T>(node: Node, session: Session, work: W
     };
     if (work.moves?.(plan) !== true) return act();
     return whileMoving({ clusterId: cluster.helperFacts.clusterId, nodeName: situation.nodeName }, act);
+}
+
+/** True if the helper is ahead of the version that nodes join with, and was not tried last yet. */
+function avoidNewerHelper(node: Node, { cluster }: Situation): boolean {
+    const { address, k0sVersion } = cluster.helper;
+    const { avoidedHelpers = [] } = node;
+    if (k0sVersion === joinVersion(cluster) || avoidedHelpers.includes(address)) return false;
+    node.avoidedHelpers = [...avoidedHelpers, address];
+    return true;
 }
 
 function isRest<T>(acted: T | Rest<T>): acted is Rest<T> {

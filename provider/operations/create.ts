@@ -9,6 +9,7 @@ import type { Node } from "./session";
 import { addAsSuccessor } from "./succession";
 import { NoClusterError } from "../cluster/no-helper";
 import { bootstrapWith, ticketSpent } from "./bootstrap/first-controller";
+import { reportVersion } from "./rolling-upgrade";
 
 /**
  * Makes the host a node of the cluster, or adopts it if it is one already. Throws plainly while nothing was changed;
@@ -30,5 +31,5 @@ export async function create(run: Run, given: GivenInputs): Promise<{ id: string
             throw ticket !== undefined && error instanceof NoClusterError ? ticketSpent(ticket, error) : error;
         },
     );
-    return { id, outs: outputsOf(given, found) };
+    return { id, outs: reportVersion(outputsOf(given, found)) };
 }

@@ -21,12 +21,13 @@ import {
     knowledgeOf,
     decideDelete,
 } from "./decide";
-import { decideUpdate, type UpdatePlan } from "./decide-update";
+import type { UpdatePlan } from "./decide-update";
 import { glance, type Situation } from "./look";
 import type { Node, Session } from "./session";
 import { settled } from "./settled";
 import { withResolvedServers } from "./worker-servers";
 import { type Plan, type PlanContext, plannedSteps } from "./planned-steps";
+import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
 
 /** What create, update and delete would decide on a host now. */
 export interface DryRun {
@@ -44,7 +45,7 @@ interface Known {
     readonly owner: string | undefined;
     readonly repair: Repair | undefined;
     /** Of a node whose add did not end: the rest of that. */
-    readonly update: UpdatePlan | AddOnHost | Refusal;
+    readonly update: UpdatePlan | UpgradePlan | AddOnHost | Refusal;
     readonly remove: RemovePlan | EndOfCluster | LeaveAlone | Refusal;
 }
 
@@ -110,7 +111,7 @@ function decisionsOn(session: Session, situation: Situation, state: FoundOutputs
         known: {
             owner,
             repair: decideRepair(own, seen, knowledge),
-            update: (state?.status === "joining" ? decideAdd : decideUpdate)(own, seen, knowledge),
+            update: (state?.status === "joining" ? decideAdd : decideUpgrade)(own, seen, knowledge),
             remove: decideDelete(own, seen, knowledge),
         },
     };

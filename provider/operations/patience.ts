@@ -16,6 +16,8 @@ export type Reason =
     | "helpers-leaving"
     /** Nobody can help yet but a controller that joins in this run. */
     | "helper-joins"
+    /** The helper is already upgraded, and nodes join through a controller that is not. */
+    | "helper-newer"
     /** The node is the only controller there is, and had to be started. */
     | "started-alone"
     /** What else this run does to the cluster may change the decision, and comes first. */
@@ -58,6 +60,8 @@ export const PATIENCE: Readonly<Record<Reason, Patience>> = {
     "helpers-leaving": { times: ALWAYS },
     // Two minutes, which a join rarely takes.
     "helper-joins": { times: { change: 24, read: 1 }, told: lookingAgain },
+    // Each controller is passed over at most once.
+    "helper-newer": { times: ALWAYS },
     "started-alone": { times: ONCE },
     "others-first": { times: ALWAYS },
     "others-changed": {

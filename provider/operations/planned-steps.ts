@@ -1,6 +1,5 @@
 import type { RemovePlan } from "../decide/plans/plan-types";
 import { isRefusal } from "../decide/plans/refusal";
-import type { HeldLock } from "../lock/held";
 import { addController } from "../pipelines/add-controller";
 import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
@@ -16,8 +15,11 @@ import type { UpdatePlan } from "./decide-update";
 import type { Situation } from "./look";
 import type { Session } from "./session";
 import { operationOf, withHost } from "./under-lock";
+import { NO_LOCK } from "../lock/no-lock";
+import type { UpgradePlan } from "./decide-upgrade";
+import { prepareUpgrade, upgradeNode } from "../pipelines/upgrade-node";
 
-export type Plan = AddOnHost | UpdatePlan | RemovePlan | EndOfCluster;
+export type Plan = AddOnHost | UpdatePlan | UpgradePlan | RemovePlan | EndOfCluster;
 
 /** What a plan was decided on. */
 export interface PlanContext {
@@ -25,17 +27,6 @@ export interface PlanContext {
     readonly situation: Situation;
     readonly knowledge: Knowledge;
 }
-
-function noLock(): never {
-    throw new Error("a dry run holds no lock");
-}
-
-const NO_LOCK: HeldLock = {
-    ...{ prove: noLock, stretch: noLock, record: noLock, forget: noLock, found: undefined },
-    get lease() {
-        return noLock();
-    },
-};
 
 /** The stages that a plan would run, read from its pipelines. Nothing is executed. */
 export function plannedSteps(context: PlanContext, plan: Plan): readonly string[] {
@@ -58,6 +49,8 @@ function stepsOf(operation: Operation, context: PlanContext, plan: Plan): Steps<
         }
         case "repair":
             return on(host, step(updateNode, plan));
+        case "upgrade":
+            return on(host, [step(prepareUpgrade, plan, []), step(upgradeNode, plan)]);
         case "rebuild":
             return [
                 stepsOf(operation, context, plan.removal),

@@ -15,6 +15,7 @@ import type { Run } from "../run/run";
 import type { Progress } from "../stages/operation";
 import { type FoundOutputs, resourceName } from "../state/outputs";
 import { expectedPaths, followLayout, type KnownLayout, probePaths } from "./layout";
+import { withJoinVersion } from "../model/upgrade";
 
 /** The node that one of Pulumi's operations is about. */
 export interface Node {
@@ -25,10 +26,12 @@ export interface Node {
     readonly run: Run;
     /** Of the round that runs. */
     progress: Progress;
+    /** Controllers to try last as its helper. */
+    avoidedHelpers?: readonly string[];
 }
 
 /** Who looks for a controller. */
-type Asker = Pick<Node, "inputs" | "run" | "state">;
+type Asker = Pick<Node, "inputs" | "run" | "state" | "avoidedHelpers">;
 
 /** A look is content with one controller's word; before a change all that answer must agree (safety.md 1). */
 export type Purpose = "read" | "change";
@@ -36,7 +39,9 @@ export type Purpose = "read" | "change";
 /** One operation's way to a host and to the cluster behind a helper. */
 export interface Session {
     readonly run: Run;
+    /** With the k0s that a join would install. It differs from `requested` while an upgrade is pending. */
     readonly inputs: NodeInputs;
+    readonly requested: NodeInputs;
     readonly log: Log;
     readonly target: HostView;
     /** Looks at the target. For a refresh, the first answer is that of a look which began while a controller was looked for. */
@@ -104,7 +109,9 @@ export async function openSession(
     });
     const { address } = cluster.helper;
     return {
-        ...{ run, inputs, log, target, probe, cluster },
+        ...{ run, log, target, probe, cluster },
+        inputs: withJoinVersion(inputs, cluster.helperFacts.k0sVersion),
+        requested: inputs,
         alone: address === inputs.host,
         isHelperRemoved: run.beside.watch(address),
         close() {
@@ -167,12 +174,16 @@ export async function clusterElsewhere(
  * The program's list first, then what other resources of this process named for the same cluster; last those that this
  * process removes.
  */
-export function candidatesFor({ inputs, run }: Asker, clusterId: string | undefined): ControllerAddress[] {
+export function candidatesFor(
+    { inputs, run, avoidedHelpers = [] }: Asker,
+    clusterId: string | undefined,
+): ControllerAddress[] {
     const { host, cluster } = inputs;
     const listed = cluster.controllers.map((controller) => controller.host);
     const all = [...cluster.controllers, ...run.controllers.of(clusterId, [host, ...listed])];
-    const isLeaving = ({ host: one }: ControllerAddress): boolean => run.beside.isLeaving(one);
-    return [...all.filter((one) => !isLeaving(one)), ...all.filter(isLeaving)];
+    const rank = ({ host: one }: ControllerAddress): number =>
+        run.beside.isLeaving(one) ? 2 : Number(avoidedHelpers.includes(one));
+    return all.sort((a, b) => rank(a) - rank(b));
 }
 
 async function controllersNamedByTarget(

@@ -1,7 +1,6 @@
 import { defined } from "../basics/defined";
 import { ConnectionError, reasonOf } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
-import type { Origin } from "../model/host";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import { type HostOperation, newProgress } from "../stages/operation";
@@ -22,20 +21,27 @@ import { recordResource } from "../stages/membership/record-resource";
 import { foundDown, type StoreOnly, storeWhileDown } from "./store-while-down";
 import { addAsSuccessor } from "./succession";
 import { settingsBefore } from "./changes";
+import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateWithUpgrade } from "./rolling-upgrade";
 
 /**
  * Brings a node to what the program says: finishes an add that did not reach its end, repairs what drifted, and applies
  * changed inputs. It looks again under the lock, so that old drift does nothing to a node that is healthy now. `made`: how it made
  * the machine a node, where it did.
  */
-export async function update(
-    run: Run,
-    id: string,
-    olds: NodeOutputs,
-    given: GivenInputs,
-): Promise<{ outs: NodeOutputs; made?: Origin | undefined }> {
+export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
+    const ordinary: OrdinaryUpdate = {
+        reconcile: (outs, inputs) => reconcile(run, id, outs, inputs),
+        store: (outs, inputs) => ({ outs: stored(outs, withLogins(inputs), inputs) }),
+    };
+    const apply = onlyStores(olds, withLogins(given)) ? ordinary.store : ordinary.reconcile;
+    const updated = await (needsUpgrade(olds, given)
+        ? updateWithUpgrade(run, olds, given, ordinary)
+        : apply(olds, given));
+    return { ...updated, outs: reportVersion(updated.outs) };
+}
+
+async function reconcile(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
     const news = withLogins(given);
-    if (onlyStores(olds, news)) return { outs: stored(olds, news, given) };
     const node: Node = { inputs: news, run, state: olds, progress: newProgress(olds.installedBinary) };
     const failed = (operation: HostOperation, error: unknown): InitFailure =>
         new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });

@@ -64,25 +64,29 @@ function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
     return steps.order === "object-first" || (member === undefined && object?.joined === "False");
 }
 
-const leaveAndReset = pipeline((_: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
-    const { member, steps } = removal;
-    // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
-    const hasDied = watch?.hasEnded === true;
-    return [
-        stretchLock,
-        member && [
-            step(leaveEtcd, hasDied ? { ...removal, howToLeave: "member-remove" } : removal, member),
-            step(proveLeft, member.id),
-        ],
-        steps.order === "leave-first" && step(waitUntilMarked, removal),
-        proveLock,
-        // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
-        concurrently(
-            !isObjectFirst(removal) && step(deleteObject, removal),
-            step(tearDown, removal, hasDied || steps.order === "leave-first"),
-        ),
-    ];
-});
+const leaveAndReset = pipeline(
+    ({ clusterFacts }: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
+        const { member, steps } = removal;
+        // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
+        const hasDied = watch?.hasEnded === true;
+        // The leave protocol differs between k0s versions (observed.md 11).
+        const byId = hasDied || clusterFacts.upgrade !== undefined;
+        return [
+            stretchLock,
+            member && [
+                step(leaveEtcd, byId ? { ...removal, howToLeave: "member-remove" } : removal, member),
+                step(proveLeft, member.id),
+            ],
+            steps.order === "leave-first" && step(waitUntilMarked, removal),
+            proveLock,
+            // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
+            concurrently(
+                !isObjectFirst(removal) && step(deleteObject, removal),
+                step(tearDown, removal, hasDied || steps.order === "leave-first"),
+            ),
+        ];
+    },
+);
 
 const leaveEtcd = pipeline((_: Operation, { host, object, steps, howToLeave }: ControllerRemoval, member: Member) => [
     steps.leave === "wait-left" && step(waitUntilLeft, member),

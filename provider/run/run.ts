@@ -10,6 +10,7 @@ import { Program } from "./program";
 import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
+import { Rollout } from "./rollout";
 
 /**
  * What one process remembers from one operation to the next. Pulumi starts a process for each of its commands, so all of this is
@@ -23,6 +24,7 @@ export class Run {
     readonly program = new Program();
     readonly silent = new SilentHosts();
     readonly beside = new Beside();
+    private readonly rollouts = new Map<string | undefined, Rollout>();
     /** Controllers that are being added. */
     readonly addingControllers = new Set<NodeInputs>();
     /**
@@ -39,6 +41,12 @@ export class Run {
         const component = this.program.droppedBy(node);
         const inputs = component === undefined ? own : withCurrentSettings(own, component.settings);
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
+    }
+
+    rolloutOf(clusterId: string | undefined): Rollout {
+        const rollout = this.rollouts.get(clusterId) ?? new Rollout();
+        this.rollouts.set(clusterId, rollout);
+        return rollout;
     }
 
     clusterEnded(clusterId: string | undefined): void {

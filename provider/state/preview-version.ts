@@ -2,7 +2,7 @@
 import { RefusedError } from "../basics/errors";
 import type { Problem } from "../inputs/shape";
 import { type Bag, bagOf, textOf, UNKNOWN } from "../model/bag";
-import { unsupportedVersion } from "../model/k0s-version";
+import { unsupportedVersion, isOlder } from "../model/k0s-version";
 import type { DiffResult } from "./diff";
 
 /** For `check`. `k0s.version` has no effect on a node that is in the state or can only be adopted. */
@@ -39,6 +39,8 @@ export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResu
     }
     // A worker's version does not reveal the cluster's, and an unreachable node's may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
+    // The successor then joins at the cluster's version.
+    if (news["upgrade"] === "in-place" && typeof running === "string" && isOlder(running, version)) return;
     if (diff.deleteBeforeReplace && isComparable && typeof running === "string" && version !== running) {
         throw refusal(
             `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${running}`,

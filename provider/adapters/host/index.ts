@@ -83,6 +83,8 @@ export interface Host extends HostView {
     putExecutable(path: string, content: Readable, expected: ExpectedContent, deadline: Deadline): Promise<void>;
     /** The host fetches it itself (curl or wget), checks sha256 (hex) if given, 0755, renames. */
     downloadExecutable(url: string, path: string, sha256: string | undefined, deadline: Deadline): Promise<void>;
+    /** Renames `staged` to `path`, and keeps the replaced binary as `previous` unless that exists. */
+    swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void>;
 
     /** `k0s token create`: the token (secret) and the id to invalidate it by. */
     createJoinToken(

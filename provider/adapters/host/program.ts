@@ -23,6 +23,7 @@ export const PROGRAM_NAMES = [
     "upload-begin",
     "upload-finish",
     "download",
+    "swap-binary",
     "k0s-version",
     "token-create",
     "token-invalidate",

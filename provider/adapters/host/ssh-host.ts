@@ -120,6 +120,11 @@ class SshHost extends SshView implements Host {
         await this.change("download", values, `downloading ${path}`, "failed", deadline);
     }
 
+    async swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void> {
+        const values = { FILE: path, STAGED: staged, PREVIOUS: previous };
+        await this.change("swap-binary", values, `replacing ${path}`, "failed", deadline);
+    }
+
     async createJoinToken(
         { k0sPath, dataDir, role, expirySeconds }: TokenRequest,
         deadline: Deadline,

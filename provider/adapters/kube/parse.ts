@@ -30,6 +30,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
         unschedulable: spec.flag("unschedulable") ?? false,
         addresses: addressesOf(status),
         machineId: status.inner("nodeInfo").text("machineID") ?? "",
+        ...defined({ kubeletVersion: status.inner("nodeInfo").text("kubeletVersion") }),
         kubeletPort: status.inner("daemonEndpoints").inner("kubeletEndpoint").integer("Port"),
         labels: metadata.map("labels"),
         annotations: metadata.map("annotations"),

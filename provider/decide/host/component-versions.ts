@@ -3,6 +3,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
 import { minorOf, unsupportedVersion } from "../../model/k0s-version";
+import { joinVersion } from "../state/controller-versions";
 
 /** What the comparison is made on. */
 export interface Versions {
@@ -32,7 +33,7 @@ const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
 export function versionConflicts(versions: Versions): string[] {
     const { cluster, nodeName, plans, mkeConfig, installs } = versions;
     return [
-        ...(installs === undefined ? [] : installProblems(installs, cluster.helper.k0sVersion)),
+        ...(installs === undefined ? [] : installProblems(installs, joinVersion(cluster))),
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
         ...unfinishedPlans(plans).map(describePlan),
         ...(mkeConfig === undefined ? [] : upgradeProblems(mkeConfig, cluster.nodes, nodeName)),

@@ -172,7 +172,7 @@ function recordsOf({ host, record, inputs, peerAddress, state }: RecordSearch): 
 }
 
 function isOfMembership({ kind }: OperationRecord): boolean {
-    return kind !== "reinstall";
+    return kind !== "reinstall" && kind !== "upgrade";
 }
 
 export function wasThereBefore(record: OperationRecord, member: Member): boolean {

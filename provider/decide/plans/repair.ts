@@ -17,6 +17,7 @@ import { withRedirect } from "./repair-stranded";
 import { type RepairRow, repairRowFor } from "../tables/repair-table";
 import { runsWorker } from "../state/role";
 import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
+import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 
 export type { Repair, RepairSituation } from "./repair-plan";
 
@@ -67,6 +68,7 @@ function settingsRepair({ host, role, ...given }: RepairSituation, scenario: Sce
     const isBare = marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
     const drift = [
         ...(marker?.operation?.kind === "reinstall" ? ["an earlier change of its k0s settings was interrupted"] : []),
+        ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
         ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isBare ? ["the environment of the k0s service differs from the program"] : []),
         ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),

@@ -188,13 +188,14 @@ export function isWobble({ readySince }: Pick<NodeObject, "readySince">, now: nu
 }
 
 /** ControlNodes of controllers that left are never deleted by k0s; only those of members count. */
-export function versionProblems({ controlNodes, members, helper }: ClusterFacts, exempt: Exempt): Problem[] {
+export function versionProblems({ controlNodes, members, helper, upgrade }: ClusterFacts, exempt: Exempt): Problem[] {
+    const expected = upgrade?.versions.includes(helper.k0sVersion) === true ? upgrade.versions : [helper.k0sVersion];
     const peers = members.flatMap((member) => member.peerHosts);
     const others = controlNodes.filter(
         ({ name, addresses }) => !exempt.nodeNames.includes(name) && shareAddress(addresses, peers),
     );
     return others
-        .filter(({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helper.k0sVersion)
+        .filter(({ k0sVersion }) => k0sVersion !== undefined && !expected.includes(k0sVersion))
         .map(({ name, k0sVersion }) =>
             lasting(
                 `controller ${name} runs k0s ${k0sVersion}, but ${helper.nodeName} runs ${helper.k0sVersion}`,

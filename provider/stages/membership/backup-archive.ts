@@ -23,7 +23,7 @@ const BACKUPS_KEPT = 5;
 export interface BackupMoment {
     readonly when: "before" | "after";
     /** `backup`: none; somebody asked for one. */
-    readonly change: "add" | "remove" | "backup";
+    readonly change: "add" | "remove" | "upgrade" | "backup";
 }
 
 /** What a backup needs of an operation. */

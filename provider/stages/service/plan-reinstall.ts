@@ -26,7 +26,7 @@ const TOPIC: Topic = "k0s-settings";
 const TRIAL_CONFIG = "/run/pulumi-mke-k0s.yaml";
 const CONFIG_MODE = 0o600;
 /** What `k0s install` says where it has nothing else to complain of (k0s 1.36.3, its source; observed). */
-const NOTHING_WRONG = /Init already exists/;
+export const NOTHING_WRONG = /Init already exists/;
 
 export interface PlannedContent extends FileContent {
     readonly content: string;

@@ -85,7 +85,7 @@ export const restartReinstalled = stage(
 );
 
 /** Immediately before the restart: the lock is ours, the members are those of the decision, and every other one is healthy. */
-async function requireRestartable(operation: HostOperation): Promise<void> {
+export async function requireRestartable(operation: HostOperation): Promise<void> {
     if (operation.kind === "worker") return;
     const { members } = await proveUnchanged(operation, RESTARTING);
     const own = members.find(({ id }) => id === ownMember(operation)?.id);

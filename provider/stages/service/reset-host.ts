@@ -8,6 +8,7 @@ import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { takeEnvironment } from "./environment";
 import { handleReport, resetScope } from "./reset-scope";
+import { removeUpgradeFiles } from "../upgrade/binary";
 
 /** Stops and disables the unit, so that nothing restarts k0s between leaving and resetting (observed.md 2). */
 export const stopService = stage("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
@@ -64,6 +65,7 @@ export const cleanFolders = stage(
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
         const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
         handleReport(machine, "cleaning folders", report);
+        if (inputs.upgrade !== undefined) await removeUpgradeFiles(machine, deadline);
         const alsoLeft = await takeAway(machine, deadline);
         const all = [...left, ...alsoLeft];
         return all.length === 0 ? "clean" : leftBehind(all);

@@ -54,6 +54,7 @@ export function fakeHost(
         },
         putExecutable: put,
         downloadExecutable: (_url, path) => put(path),
+        swapExecutable: put,
         k0sVersion: async (path) => files.get(path),
         sha256: async () => "ab12",
         createJoinToken: async () => ({ token: JOIN_TOKEN, id: "abcdef" }),

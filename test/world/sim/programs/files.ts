@@ -119,6 +119,16 @@ export const runCommand: Program = ({ files }, values) => {
     return `0\n${word === "echo" ? text : ""}\n`;
 };
 
+export const swapBinary: Program = ({ files }, values) => {
+    const [path, staged, previous] = [values.get("FILE"), values.get("STAGED"), values.get("PREVIOUS")];
+    const content = files.read(staged);
+    if (content === undefined) throw new ProgramFailure(`${staged} is missing or not executable`);
+    if (!files.exists(previous)) files.write(previous, files.read(path) ?? "", 0o755);
+    files.write(path, content, 0o755);
+    files.remove(staged);
+    return "";
+};
+
 export const k0sVersion: Program = ({ files }, values) => {
     const path = values.get("K0S");
     const version = files.isExecutable(path) ? versionOfProgram(files.read(path)) : undefined;

@@ -22,6 +22,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "upload-begin": files.uploadBegin,
     "upload-finish": files.uploadFinish,
     download: files.download,
+    "swap-binary": files.swapBinary,
     "k0s-version": files.k0sVersion,
     "token-create": k0s.tokenCreate,
     "token-invalidate": k0s.tokenInvalidate,

@@ -1,0 +1,155 @@
+import { memberAt, shareAddress } from "../../model/addresses";
+import type { ClusterFacts, NodeObject, NodeTaint } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+import { type NodeInputs, kindOf } from "../../model/inputs";
+import { isOlder, isBeforeMinor, minorOf } from "../../model/k0s-version";
+import { nodeNamed } from "../../model/named";
+import { upgradePathProblem, UPGRADING_ANNOTATION } from "../../model/upgrade";
+import { CORDON_ANNOTATION } from "../host/names";
+import { clusterProblems, describeMember, type Problem, withNodeTolerance } from "../state/cluster-health";
+import { controllerVersions, versionOfMember } from "../state/controller-versions";
+import { markerOf } from "../state/identity";
+import { awayIn, mostAway } from "../state/pool";
+import { refuse, type Refusal } from "./refusal";
+import type { Repair } from "./repair-plan";
+
+export interface UpgradeSituation {
+    readonly target: string;
+    readonly inputs: Pick<NodeInputs, "role" | "pool" | "preflight" | "waitFor">;
+    readonly host: HostFacts;
+    readonly cluster: ClusterFacts;
+    readonly nodeName: string;
+    readonly peerAddress: string;
+    readonly repair: Repair;
+    /** The program also changes k0s's flags, environment or configuration. */
+    readonly changesSettings: boolean;
+    /** Nodes that this run is upgrading right now. */
+    readonly inProgress: readonly string[];
+}
+
+export interface Upgrade {
+    readonly kind: "upgrade";
+    readonly from: string;
+    readonly to: string;
+    /** The binary that the service runs. */
+    readonly binary: string;
+    /** False if an interrupted run has already started the target version. */
+    readonly restart: boolean;
+    readonly drain: boolean;
+    /** No controller runs the target yet. */
+    readonly isFirst: boolean;
+    /** Why the upgrade must wait. These are never errors: Pulumi would not reach the repair or delete that clears them. */
+    readonly blockers: readonly Problem[];
+}
+
+/** Minor versions that a kubelet may be behind the API server. */
+const KUBELET_SKEW = 3;
+
+/** Decides one node's upgrade (safety.md 26). undefined: the node is up to date, or needs an ordinary repair first. */
+export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | undefined {
+    const { target: to, host, cluster, inputs } = situation;
+    const running = host.status.state === "answers" ? host.status.version : undefined;
+    const from = running ?? host.binary?.version;
+    const binary = host.units[kindOf(inputs.role)]?.args[0];
+    if (from === undefined || binary === undefined || !isDue(situation, from)) return undefined;
+    const problem = upgradeProblem(situation, from);
+    if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: "planning the upgrade" };
+    const restart = running !== to;
+    return {
+        ...{ kind: "upgrade", from, to, binary, restart },
+        drain: from !== to && running !== undefined && canMovePods(situation),
+        isFirst: inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to),
+        blockers: restart ? blockersOf(situation) : [],
+    };
+}
+
+function resumes({ host }: UpgradeSituation): boolean {
+    return markerOf(host)?.operation?.kind === "upgrade";
+}
+
+function isDue(situation: UpgradeSituation, from: string): boolean {
+    const { target, host, repair, changesSettings } = situation;
+    // After a failed start of the new version, changed settings are the fix, and an ordinary update applies them.
+    if (resumes(situation)) return from === target ? !changesSettings : isOlder(from, target);
+    const marker = markerOf(host);
+    const isHealthy = repair.action === "nothing" || repair.action === "adopt";
+    return isHealthy && marker !== undefined && marker.operation === undefined && isOlder(from, target);
+}
+
+function upgradeProblem({ target, cluster, inputs }: UpgradeSituation, from: string): string | undefined {
+    if (cluster.mke)
+        return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
+    const unknown = cluster.members.find(
+        (one) => one.health === "healthy" && versionOfMember(one, cluster) === undefined,
+    );
+    if (unknown !== undefined) {
+        return `no ControlNode reports the version of controller ${describeMember(unknown)}; k0s's autopilot component must be enabled`;
+    }
+    if (inputs.role === "worker") return upgradePathProblem(from, target);
+    const older = controllerVersions(cluster).filter((version) => isOlder(version, target));
+    const [path] = [from, ...older].flatMap((version) => upgradePathProblem(version, target) ?? []);
+    const oldestKubelet = (minorOf(target)?.minor ?? 0) - KUBELET_SKEW;
+    const behind = cluster.nodes.find(({ kubeletVersion = "" }) => isBeforeMinor(kubeletVersion, oldestKubelet));
+    return (
+        path ??
+        (behind &&
+            `Node ${behind.name} would be more than ${KUBELET_SKEW} minor versions behind; upgrade or replace it first`)
+    );
+}
+
+function blockersOf(situation: UpgradeSituation): Problem[] {
+    const { cluster, inputs, nodeName, peerAddress, inProgress, target } = situation;
+    const isWorker = inputs.role === "worker";
+    const own = isWorker ? undefined : memberAt(cluster.members, peerAddress);
+    const ignoresWorkers = !isWorker || inputs.pool !== undefined || resumes(situation);
+    const exempt = {
+        nodeNames: [nodeName, ...inProgress],
+        memberIds: own === undefined ? [] : [own.id],
+        ...(ignoresWorkers && { notReadyWorkers: Infinity }),
+    };
+    const [oldest = target] = controllerVersions(cluster);
+    const waits = [
+        ...(isWorker && isOlder(oldest, target)
+            ? [`controllers are upgraded first, and one still runs ${oldest}`]
+            : []),
+        ...(resumes(situation) ? [] : unfinishedUpgrades(situation)),
+        ...exhaustedPool(situation),
+    ];
+    return [
+        ...waits.map((what) => ({ what, transient: false })),
+        ...clusterProblems(cluster, withNodeTolerance(exempt, inputs)),
+    ];
+}
+
+/** A failed or interrupted upgrade stops the rollout, also in later runs. Controllers never wait for workers. */
+function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress }: UpgradeSituation): string[] {
+    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
+    return cluster.nodes
+        .filter(
+            ({ name, annotations }) =>
+                UPGRADING_ANNOTATION in annotations && name !== nodeName && !inProgress.includes(name),
+        )
+        .filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers))
+        .map(({ name }) => `the upgrade of Node ${name} has not completed`);
+}
+
+function exhaustedPool({ inputs: { pool }, cluster: { nodes }, nodeName, inProgress }: UpgradeSituation): string[] {
+    if (pool === undefined) return [];
+    const unavailable = awayIn(pool.name, nodes).filter((name) => !inProgress.includes(name));
+    return unavailable.length < mostAway(pool, nodeName, nodes)
+        ? []
+        : [`maxUnavailable is used up by ${unavailable.join(", ")}`];
+}
+
+/** Without another Node for the pods, a drain only causes an outage. Nodes that are temporarily unavailable still count. */
+function canMovePods({ cluster: { nodes }, nodeName }: UpgradeSituation): boolean {
+    const own = nodeNamed(nodes, nodeName);
+    if (own === undefined) return false;
+    const isTolerated = ({ key, effect }: NodeTaint): boolean =>
+        effect === "PreferNoSchedule" ||
+        key.startsWith("node.kubernetes.io/") ||
+        own.taints.some((taint) => taint.key === key);
+    const takesPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
+        (!unschedulable || CORDON_ANNOTATION in annotations) && taints.every(isTolerated);
+    return nodes.some((node) => node !== own && takesPods(node));
+}

@@ -1,0 +1,13 @@
+import type { HeldLock } from "./held";
+
+function noLock(): never {
+    throw new Error("this step needs a lock, and none is held");
+}
+
+/** For dry runs and for steps that run before the lock is taken. */
+export const NO_LOCK: HeldLock = {
+    ...{ prove: noLock, stretch: noLock, record: noLock, forget: noLock, found: undefined },
+    get lease() {
+        return noLock();
+    },
+};

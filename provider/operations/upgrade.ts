@@ -1,0 +1,129 @@
+import { ApiError, ConnectionError } from "../basics/errors";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { WOBBLE_MS } from "../decide/state/cluster-health";
+import { mostAway } from "../decide/state/pool";
+import { NO_LOCK } from "../lock/no-lock";
+import { type NodeInputs, type PoolInputs, kindOf } from "../model/inputs";
+import { prepareUpgrade, upgradeNode } from "../pipelines/upgrade-node";
+import { recordResource } from "../stages/membership/record-resource";
+import type { HostOperation } from "../stages/operation";
+import type { FoundOutputs, NodeOutputs } from "../state/outputs";
+import { controllers } from "./add-node";
+import { attempt, withoutLock } from "./attempt";
+import { knowledgeOf } from "./decide";
+import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
+import { foundReady } from "./found";
+import { look } from "./look";
+import type { Node } from "./session";
+import { type Decided, settled, type Passing } from "./settled";
+import { onHost, operationOf, type Way } from "./under-lock";
+import type { UpdatePlan } from "./decide-update";
+
+/** Workers without `maxUnavailable` are upgraded one at a time. */
+const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
+
+/** API servers can fail their health check briefly after another controller's restart. */
+const RECOVERY_SECONDS = 10;
+
+/** The nodes that a prepared node queues with, and how many of them are upgraded at a time. */
+export interface Prepared {
+    readonly group: string;
+    readonly limit: number;
+}
+
+/** The node is up to date, or needs an ordinary update first. */
+interface NotDue {
+    readonly version: string | undefined;
+}
+
+export type UpgradeOutcome = { readonly upgraded: FoundOutputs } | { readonly deferred: string };
+
+/** Checks the node and stages the binary. */
+export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDue> {
+    return withoutLock<Prepared | NotDue>(node, async (session) => {
+        const decided = await settled(
+            session,
+            () => look(session, olds),
+            (situation) => {
+                const plan = decideUpgrade(session, situation, knowledgeOf(olds), olds);
+                // Whichever operation follows waits for transient states itself.
+                return { ...plan, lookAgain: false };
+            },
+        );
+        if ("again" in decided) return decided;
+        const { plan, situation } = decided;
+        if (plan.kind === "refuse" && plan.topic === "upgrade-refused") return { refused: plan };
+        if (plan.kind !== "upgrade") return { done: { version: situation.host?.binary?.version } };
+        const operation = upgradeOperation(node, olds, { plan, situation }, { session, held: NO_LOCK });
+        await prepareUpgrade(operation, plan, plan.isFirst ? controllers(operation, node.run) : []);
+        if (operation.kind === "controller") return { done: { group: "controllers", limit: 1 } };
+        const { pool = DEFAULT_POOL } = node.inputs;
+        return {
+            done: { group: `pool ${pool.name}`, limit: mostAway(pool, situation.nodeName, situation.cluster.nodes) },
+        };
+    });
+}
+
+/** Upgrades a prepared node under its lock, unless something blocks it. */
+export function upgrade(node: Node, olds: NodeOutputs): Promise<UpgradeOutcome> {
+    const { inputs, run } = node;
+    const kind = kindOf(inputs.role);
+    const itself = { kind, clusterId: olds.clusterId, nodeName: olds.nodeName, host: inputs.host, hasBegun: false };
+    return attempt<UpgradePlan | Blocked, UpgradeOutcome>(node, {
+        remembered: olds,
+        // Workers that are joining or leaving may be using this controller.
+        others: () => (kind === "controller" ? run.beside.endBefore(itself) : []),
+        decide: (session, { situation, record }) =>
+            orBlocked(decideUpgrade(session, situation, knowledgeOf(olds, record), olds)),
+        act: async ({ situation, plan }, way) => {
+            if (plan.kind === "blocked") return { deferred: plan.what };
+            const operation = upgradeOperation(node, olds, { situation, plan }, way);
+            try {
+                await upgradeNode(operation, plan);
+            } catch (error) {
+                // After a lost connection, the upgrade resumes through another controller.
+                node.progress.begun = !(error instanceof ConnectionError || error instanceof ApiError);
+                throw error;
+            }
+            node.progress.begun = true;
+            const found = await foundReady(operation, run);
+            await recordResource(operation, found.memberId, run.program.lifecycleOf(inputs.owner));
+            return { upgraded: { ...found, k0sVersion: plan.to } };
+        },
+    });
+}
+
+/** Decided again under the lock, where no other controller is joining or leaving. */
+interface Blocked extends Passing {
+    readonly kind: "blocked";
+    readonly what: string;
+}
+
+function orBlocked(plan: UpgradePlan | UpdatePlan | Refusal): UpgradePlan | Blocked | Refusal {
+    if (isRefusal(plan)) return plan;
+    if (plan.kind !== "upgrade")
+        return {
+            kind: "blocked",
+            what: plan.drift.join("; ") || "the node changed while it was queued",
+            lookAgain: true,
+        };
+    const { blockers } = plan;
+    if (blockers.length === 0) return plan;
+    const what = blockers.map((blocker) => blocker.what).join("; ");
+    const isTransient = blockers.every(({ transient }) => transient);
+    const lookAgain = blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander");
+    return { kind: "blocked", what, lookAgain, lookAgainFor: isTransient ? WOBBLE_MS / 1000 : RECOVERY_SECONDS };
+}
+
+/** An upgrade never continues after a failed drain, and always limits how many workers are unavailable. */
+function upgradeOperation(
+    node: Node,
+    olds: NodeOutputs,
+    { situation, plan }: Decided<UpgradePlan>,
+    way: Way,
+): HostOperation {
+    const inputs: NodeInputs = { ...node.inputs, drain: { ...node.inputs.drain, onFailure: "fail" } };
+    const pooled = inputs.role === "worker" ? { ...inputs, pool: inputs.pool ?? DEFAULT_POOL } : inputs;
+    const operation = operationOf(node, { ...way, session: { ...way.session, inputs: pooled } }, situation, olds);
+    return onHost({ ...operation, inputs }, way.session, plan.host);
+}

@@ -1,0 +1,84 @@
+import type { Log } from "../basics/log";
+import { Queues } from "../basics/queue";
+import type { NodeKind } from "../model/inputs";
+import { untilEnded } from "./beside";
+
+/** One node's update. */
+export interface Participant {
+    readonly nodeName: string;
+    readonly kind: NodeKind;
+    readonly log: Log;
+}
+
+type Phase = "queued" | "preparing" | "upgrading" | "blocked";
+
+/** Orders the upgrades of one cluster within this process. The engine starts them in any order, and may never start some. */
+export class Rollout {
+    /** The first node that failed. No further upgrade starts in this run. */
+    failedAt: string | undefined;
+    /** Counts completed upgrades and repairs, each of which may unblock another node. */
+    completed = 0;
+    private readonly phases = new Map<Participant, Phase>();
+    private readonly queues = new Queues();
+
+    async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
+        try {
+            return await this.inPhase(node, "queued", action);
+        } finally {
+            this.phases.delete(node);
+        }
+    }
+
+    /** Waits for a restarting controller, which may be the node's helper. */
+    async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
+        await untilEnded(() => this.names(["upgrading"], "controller"), node.log);
+        return this.inPhase(node, "preparing", action);
+    }
+
+    /** Runs at most `limit` nodes of a group at a time: after all pending checks, and workers after controllers. */
+    upgrade<T>(node: Participant, group: string, limit: number, action: () => Promise<T>): Promise<T> {
+        const ahead = (): string[] => [
+            ...this.names(["preparing"]),
+            ...(node.kind === "worker" ? this.names(["queued", "upgrading"], "controller") : []),
+        ];
+        const waiting = (): void => node.log.line("waiting for other nodes to be upgraded");
+        return this.queues.run(group, limit, waiting, async () => {
+            await untilEnded(ahead, node.log);
+            return this.inPhase(node, "upgrading", action);
+        });
+    }
+
+    inProgress(): string[] {
+        return this.names(["upgrading"]);
+    }
+
+    noteProgress(): void {
+        this.completed += 1;
+        for (const [node, phase] of this.phases) if (phase === "blocked") this.phases.set(node, "queued");
+    }
+
+    /** Waits only for updates that have already started. True if one has completed since `completed` had the value `since`. */
+    async awaitProgress(node: Participant, since: number): Promise<boolean> {
+        const active = (): string[] => (this.completed > since ? [] : this.names(["queued", "preparing", "upgrading"]));
+        await this.inPhase(node, "blocked", () => untilEnded(active, node.log));
+        return this.completed > since;
+    }
+
+    private async inPhase<T>(node: Participant, phase: Phase, action: () => Promise<T>): Promise<T> {
+        this.phases.set(node, phase);
+        try {
+            return await action();
+        } catch (error) {
+            this.failedAt ??= node.nodeName;
+            throw error;
+        } finally {
+            this.phases.set(node, "queued");
+        }
+    }
+
+    private names(phases: readonly Phase[], kind?: NodeKind): string[] {
+        return [...this.phases]
+            .filter(([node, phase]) => phases.includes(phase) && (kind === undefined || node.kind === kind))
+            .map(([{ nodeName }]) => nodeName);
+    }
+}

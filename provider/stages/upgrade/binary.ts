@@ -1,0 +1,84 @@
+import { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import type { Upgrade } from "../../decide/plans/plan-upgrade";
+import { copyFromHelper, putBinary } from "../files/stage-binary";
+import { downloadRelease } from "../files/release-binary";
+import type { HostOperation, Machine } from "../operation";
+import { nothingToDo, stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+
+const STAGE = "staging the new k0s";
+
+export function stagedPath(binary: string): string {
+    return `${binary}.pulumi-mke-next`;
+}
+
+export function previousPath(binary: string): string {
+    return `${binary}.pulumi-mke-previous`;
+}
+
+/** Puts the target version beside the running binary. It needs no lock, because no service uses that path. */
+export const stageUpgrade = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.binary,
+    async (operation: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
+        const { target } = operation;
+        const staged = stagedPath(binary);
+        for (const path of [staged, binary]) {
+            if (await holdsTarget(operation, path, deadline)) return nothingToDo(`${path} is already ${to}`);
+        }
+        const { k0sVersion, arch } = operation.cluster.helperFacts;
+        const canCopy =
+            k0sVersion === to && arch === operation.hostFacts.arch && operation.inputs.k0s.sha256 === undefined;
+        const source = await putBinary(operation, staged, deadline, () =>
+            canCopy ? copyFromHelper(operation, staged, deadline) : downloadRelease(operation, to, staged, deadline),
+        );
+        const found = await target.k0sVersion(staged, deadline);
+        if (found === to) return `${to} ${source}`;
+        await target.removeFiles([staged], deadline);
+        throw new RefusedError({
+            stage: STAGE,
+            host: target.address,
+            what: `the new binary ${found === undefined ? "does not run on this host" : `is k0s ${found}`}, expected ${to}`,
+            advice: "k0s was not restarted. Set `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact` to a binary of `k0s.version`.",
+            topic: "upgrade-refused",
+        });
+    },
+);
+
+async function holdsTarget(
+    { target, inputs: { k0s } }: HostOperation,
+    path: string,
+    deadline: Deadline,
+): Promise<boolean> {
+    if (k0s.sha256 !== undefined && (await target.sha256(path, deadline)) !== k0s.sha256) return false;
+    return (await target.k0sVersion(path, deadline)) === k0s.version;
+}
+
+/** k0s keeps running during the swap, so a killed run never leaves a controller stopped. */
+export const swapBinary = stage(
+    "replacing the k0s binary",
+    COMMAND_SECONDS,
+    async ({ target, held }: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
+        const staged = stagedPath(binary);
+        if ((await target.k0sVersion(staged, deadline)) === to) {
+            await held.prove();
+            await target.swapExecutable(binary, staged, previousPath(binary), deadline);
+            return to;
+        }
+        if ((await target.k0sVersion(binary, deadline)) === to) return nothingToDo(`${binary} is already ${to}`);
+        throw new RefusedError({
+            stage: "replacing the k0s binary",
+            host: target.address,
+            what: `${staged} is no longer k0s ${to}`,
+        });
+    },
+);
+
+export async function removeUpgradeFiles(
+    { target, hostFacts, inputs, kind }: Machine,
+    deadline: Deadline,
+): Promise<void> {
+    const binary = hostFacts.units[kind]?.args[0] ?? inputs.k0s.installPath;
+    await target.removeFiles([stagedPath(binary), previousPath(binary)], deadline);
+}

@@ -1,0 +1,148 @@
+import { text } from "node:stream/consumers";
+import type { Host, HostView } from "../../adapters/host";
+import { machineOf } from "../../adapters/host/machine";
+import { DROP_INS } from "../../adapters/k0s/containerd-config";
+import { argumentsIn, unitPath } from "../../adapters/k0s/unit-file";
+import { Deadline } from "../../basics/deadline";
+import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
+import type { Upgrade } from "../../decide/plans/plan-upgrade";
+import { markerOf } from "../../decide/state/identity";
+import { runsWorker } from "../../decide/state/role";
+import type { HostFacts } from "../../model/host";
+import { crossesMinor, dropInProblem, isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
+import { readShared } from "../../adapters/local/shared-file";
+import type { HostOperation } from "../operation";
+import { NOTHING_WRONG } from "../service/plan-reinstall";
+import { nothingToDo, stage, withWarning } from "../stage";
+import { CHECK_SECONDS } from "../timing";
+import { stagedPath } from "./binary";
+import { withoutValues } from "../../adapters/k0s/given-values";
+
+const CHECKING = "checking compatibility";
+const VALIDATING = "validating the settings";
+const PEER_TIMEOUT = 10_000;
+
+/** Known host requirements of the target version. The first controller also checks the others, whose updates come later. */
+export const checkCompatibility = stage(
+    CHECKING,
+    CHECK_SECONDS,
+    async (operation: HostOperation, upgrade: Upgrade, controllers: readonly HostView[], deadline: Deadline) => {
+        const { target, hostFacts } = operation;
+        const peers = upgrade.isFirst ? controllers.filter(({ address }) => address !== target.address) : [];
+        const problems = await Promise.all([
+            programFileProblems(operation, upgrade),
+            hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
+            ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
+        ]);
+        if (problems.flat().length === 0) return;
+        throw new RefusedError({
+            stage: CHECKING,
+            host: target.address,
+            what: problems.flat().join("; "),
+            advice: "k0s was not restarted.",
+            topic: "upgrade-refused",
+        });
+    },
+);
+
+async function peerProblems(
+    operation: HostOperation,
+    upgrade: Upgrade,
+    peer: HostView,
+    deadline: Deadline,
+): Promise<string[]> {
+    const { dataDir, k0s } = operation.inputs;
+    try {
+        const facts = await peer.probe({ dataDir, k0sPath: k0s.installPath }, deadline.within(PEER_TIMEOUT));
+        const problems = await hostProblems(
+            operation,
+            upgrade,
+            { host: peer.onMachine(machineOf(facts)), facts },
+            deadline,
+        );
+        return problems.map((problem) => `controller ${peer.address}: ${problem}`);
+    } catch (error) {
+        // Its own upgrade repeats the check.
+        if (error instanceof ConnectionError || error instanceof TimeoutError) return [];
+        throw error;
+    }
+}
+
+async function hostProblems(
+    { inputs }: HostOperation,
+    { from, to }: Upgrade,
+    { host, facts }: { readonly host: Host; readonly facts: HostFacts },
+    deadline: Deadline,
+): Promise<string[]> {
+    const { controller, worker } = facts.units;
+    const unit = controller !== undefined && runsWorker(controller) ? controller : worker;
+    if (unit === undefined) return [];
+    const skipsPreflight = unit.args.some((arg) => /^--ignore-pre-flight-checks(=true)?$/.test(arg));
+    if (crossesMinor(from, to, 35) && facts.cgroupVersion !== 2 && !skipsPreflight) {
+        return [`k0s ${to} requires cgroup v2, which the host does not use`];
+    }
+    if (!movesToContainerd2(from, to)) return [];
+    // The upgrade rewrites or removes the files that the program manages.
+    const managed = { ...markerOf(facts)?.files, ...inputs.files };
+    const paths = (await host.material.list(DROP_INS, deadline)).filter(
+        (path) => isContainerdDropIn(path) && !(path in managed),
+    );
+    const problems = paths.map(
+        async (path) => dropInProblem(path, (await host.readFile(path, deadline))?.toString("utf8") ?? "") ?? [],
+    );
+    return (await Promise.all(problems)).flat();
+}
+
+async function programFileProblems({ inputs }: HostOperation, { from, to }: Upgrade): Promise<string[]> {
+    if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
+    const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));
+    const problems = dropIns.map(async ([path, { source, content = "" }]) => {
+        const toml = source === undefined ? content : await readShared(source, CHECKING, (file) => text(file.content));
+        return dropInProblem(path, toml) ?? [];
+    });
+    return (await Promise.all(problems)).flat();
+}
+
+/** `k0s install` validates flags and k0s.yaml, then fails without a change because the service exists. */
+export const validateSettings = stage(
+    VALIDATING,
+    CHECK_SECONDS,
+    async (operation: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
+        const {
+            target,
+            kind,
+            inputs,
+            hostFacts: { init },
+        } = operation;
+        const staged = stagedPath(binary);
+        if (init === "other" || !(await target.exists(staged, deadline))) return nothingToDo("no staged binary to run");
+        const unit = await target.readFile(unitPath(init, kind), deadline);
+        const flags = unit && argumentsIn(unit.toString("utf8"), init)?.slice(1);
+        if (flags === undefined) return nothingToDo("the service was not created by `k0s install`");
+        const output = await rejection(target.installService(staged, kind, flags, deadline));
+        if (output === undefined) return "accepted";
+        // For example a deleted token file, which a running node does not need.
+        if ((await rejection(target.installService(binary, kind, flags, deadline))) !== undefined) {
+            return withWarning("skipped: `k0s install` of the running version rejects them too");
+        }
+        throw new RefusedError({
+            stage: VALIDATING,
+            host: target.address,
+            what: `k0s ${to} rejects the node's current flags or configuration`,
+            output: withoutValues(output, inputs),
+            advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig` in a run of its own, then change `k0s.version`.",
+            topic: "upgrade-refused",
+        });
+    },
+);
+
+async function rejection(install: Promise<void>): Promise<string | undefined> {
+    try {
+        await install;
+        return undefined;
+    } catch (error) {
+        if (!(error instanceof CommandError)) throw error;
+        const { output = "" } = error.details;
+        return NOTHING_WRONG.test(output) ? undefined : output;
+    }
+}

@@ -1,0 +1,90 @@
+import { Deadline, waitFor } from "../../basics/deadline";
+import { CORDON_ANNOTATION } from "../../decide/host/names";
+import type { Upgrade } from "../../decide/plans/plan-upgrade";
+import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
+import { compareVersions, isBeforeMinor, minorOf } from "../../model/k0s-version";
+import { nodeNamed } from "../../model/named";
+import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
+import { type HostOperation, runsWorkloads } from "../operation";
+import { markHost, recordOf } from "../record-operation";
+import { ownMember } from "../service/reinstall-service";
+import { stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+import { removeUpgradeFiles } from "./binary";
+
+const VERIFYING = "verifying the version";
+
+/** The marker lets a later run resume, the Node annotation holds other nodes back, and the cluster record permits mixed versions. */
+export const recordUpgrade = stage(
+    "recording the upgrade",
+    COMMAND_SECONDS,
+    async (operation: HostOperation, { to }: Upgrade, deadline: Deadline) => {
+        const { cluster, clusterFacts, held, inputs, kind, nodeName } = operation;
+        await held.prove();
+        await markHost(operation, recordOf(operation, "upgrade"), deadline);
+        if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
+            await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
+        if (kind === "worker") return;
+        const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
+        const record: UpgradeRecord = { owner: inputs.owner, versions };
+        await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record) });
+    },
+);
+
+/** The cluster must report the new version too: the next node decides on that. */
+export const verifyVersion = stage(
+    VERIFYING,
+    ({ timeouts }) => timeouts.ready,
+    (operation: HostOperation, upgrade: Upgrade, deadline: Deadline) =>
+        waitFor<string>({
+            stage: VERIFYING,
+            host: operation.target.address,
+            deadline,
+            look: async () => {
+                const seen = await outdatedPart(operation, upgrade, deadline);
+                return seen === undefined ? { done: upgrade.to } : { seen };
+            },
+        }),
+);
+
+async function outdatedPart(
+    operation: HostOperation,
+    { to, binary }: Upgrade,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    const { target, inputs, cluster, nodeName } = operation;
+    const member = ownMember(operation);
+    if (member !== undefined && versionOfMember(member, { controlNodes: await cluster.kube.controlNodes() }) !== to) {
+        return `the ControlNode does not report ${to}`;
+    }
+    const kubelet = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;
+    if (kubelet !== undefined && isBeforeMinor(kubelet, minorOf(to)?.minor ?? 0))
+        return `the Node reports kubelet ${kubelet}`;
+    const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
+    if (status.state !== "answers") return `k0s does not respond: ${status.reason}`;
+    return status.version === to ? undefined : `k0s ${status.version} is running`;
+}
+
+/** Lifts only the cordon that pulumi-mke set. The cluster record is deleted once all controllers run its newest version. */
+export const completeUpgrade = stage(
+    "completing the upgrade",
+    COMMAND_SECONDS,
+    async (operation: HostOperation, deadline: Deadline) => {
+        const {
+            cluster: { kube },
+            clusterFacts: { members },
+            held,
+            nodeName,
+        } = operation;
+        await held.prove();
+        await removeUpgradeFiles(operation, deadline);
+        const node = runsWorkloads(operation) ? await kube.node(nodeName) : undefined;
+        if (node?.annotations[CORDON_ANNOTATION] !== undefined)
+            await kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
+        if (node !== undefined) await kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: null });
+        const record = upgradeRecordIn(await kube.clusterAnnotations());
+        if (record === undefined) return;
+        const [oldest] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
+        if (oldest === record.versions.at(-1)) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
+    },
+);
