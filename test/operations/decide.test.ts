@@ -30,7 +30,15 @@ import { type SceneOptions, scene } from "../world/support/fake-operation";
 const session = ({ inputs = {}, ...options }: SceneOptions = {}): Session => {
     const { operation } = scene({ ...options, inputs: { owner: OWNER, ...inputs } });
     const probe = (): Promise<HostFacts> => Promise.resolve(operation.hostFacts);
-    return { ...operation, run: new Run(), probe, alone: false, isHelperRemoved: () => false, close: () => undefined };
+    return {
+        ...operation,
+        requested: operation.inputs,
+        run: new Run(),
+        probe,
+        alone: false,
+        isHelperRemoved: () => false,
+        close: () => undefined,
+    };
 };
 
 const situation = (change: Partial<Situation> = {}): Situation => ({

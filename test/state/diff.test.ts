@@ -38,6 +38,7 @@ const OTHER: Readonly<Record<string, Bag>> = {
     labels: { labels: { zone: "a" } },
     taints: { taints: ["a:NoSchedule"] },
     startupTaints: { startupTaints: ["b:NoSchedule"] },
+    upgrade: { upgrade: "never" },
     waitFor: { waitFor: "registered" },
     k0sConfig: { k0sConfig: { spec: { network: { provider: "calico" } } } },
     drain: { drain: { timeout: 1 } },

@@ -128,5 +128,7 @@ export interface AdviceCase {
     readonly running?: readonly string[];
     /** k0s.yaml of `c1`. */
     readonly config?: K0sConfig;
+    /** The k0s on all machines. */
+    readonly version?: string;
     readonly play: (operator: Operator, sim: Simulation) => Promise<void>;
 }

@@ -10,10 +10,12 @@ import { Operator } from "./operator";
 const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2"];
 
 async function run(index: number): Promise<void> {
-    const { topic, running = [], config, play } = CASES[index] ?? assert.fail(`there is no case ${index}`);
+    const { topic, running = [], config, version, play } = CASES[index] ?? assert.fail(`there is no case ${index}`);
     const sim = await startSimulation({ speed: 1, wobble: false, seed: index + 1 });
     try {
-        MACHINES.forEach((name, at) => sim.host(name, { address: `10.90.${index}.${11 + at}` }));
+        MACHINES.forEach((name, at) =>
+            sim.host(name, { address: `10.90.${index}.${11 + at}`, ...(version !== undefined && { k0s: version }) }),
+        );
         sim.bootstrapController("c1", config);
         for (const name of running) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");
         const stack = new Stack("stack", await sim.anotherBastion(), []);

@@ -59,6 +59,13 @@ const CONDITIONS: readonly (readonly [RegExp, (seen: Seen) => boolean])[] = [
 type Does = (sim: Simulation, host: SimHost, argument: string) => void;
 
 const COMMANDS: readonly (readonly [RegExp, Does])[] = [
+    [
+        /^mv (\S+)\.pulumi-mke-previous \1$/,
+        (_sim, { files }, path) => {
+            files.write(path, files.read(`${path}.pulumi-mke-previous`) ?? "", 0o755);
+            files.remove(`${path}.pulumi-mke-previous`);
+        },
+    ],
     [/^(?:systemctl (?:disable --now|stop) |k0s stop$)/, (_sim, host) => host.stopService()],
     [
         /^(?:systemctl (?:re)?start |k0s start$)/,

@@ -1,4 +1,4 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|upgrades] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { EditLife } from "./edits";
@@ -6,6 +6,7 @@ import { runPlanted } from "./planted";
 import { hurryTime } from "./time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { shorten } from "./shorten";
+import { UpgradeLife } from "./upgrades";
 
 const SECRET = /PRIVATE KEY|client-key-data|H4sI[A-Za-z0-9+/]{40}/;
 
@@ -14,7 +15,11 @@ type Live = (lot: Lot, lives: Lives) => Promise<LifeReport>;
 const MODES = new Map<string, Live>([
     ["faults", (lot, lives) => Life.live(lot, lives)],
     ["edits", (lot, lives) => EditLife.live(lot, lives)],
-    ["mixed", (lot, lives) => (lot.seed % 5 < 2 ? EditLife : Life).live(lot, lives)],
+    ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
+    [
+        "mixed",
+        (lot, lives) => (lot.seed % 10 === 9 ? UpgradeLife : lot.seed % 5 < 2 ? EditLife : Life).live(lot, lives),
+    ],
 ]);
 
 /** A mistyped count would otherwise run nothing and pass. */

@@ -40,6 +40,10 @@ export abstract class K0sDaemon implements Daemon {
         if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
             return this.crashSoon("Error: pre-flight checks failed: Rejected: cgroup v1 is not supported");
         }
+        if (this.rejectsDropIn())
+            return this.crashSoon(
+                "Error: pre-flight checks failed: unsupported configuration version: expected 3, got 2",
+            );
         this.run();
     }
 
@@ -50,6 +54,14 @@ export abstract class K0sDaemon implements Daemon {
         for (const timer of this.timers) timer.cancel();
         this.stopped(how);
         if (how === "clean") this.host.files.remove("/run/k0s/k0s.yaml");
+    }
+
+    private rejectsDropIn(): boolean {
+        const { files } = this.host;
+        const isLegacy = (name: string): boolean =>
+            files.text(`/etc/k0s/containerd.d/${name}`)?.startsWith("version = 2") === true;
+        const { enableWorker, version } = this.config;
+        return enableWorker && !/^v1\.3[0-5]\./.test(version) && files.list("/etc/k0s/containerd.d").some(isLegacy);
     }
 
     protected abstract run(): void;

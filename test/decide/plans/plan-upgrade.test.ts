@@ -1,0 +1,182 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
+import { planUpgrade, type Upgrade, type UpgradeSituation } from "../../../provider/decide/plans/plan-upgrade";
+import type { ClusterFacts } from "../../../provider/model/cluster";
+import { versionProblems } from "../../../provider/decide/state/cluster-health";
+import { compareVersions } from "../../../provider/model/k0s-version";
+import {
+    dropInProblem,
+    upgradePathProblem,
+    upgradeRecordIn,
+    UPGRADE_ANNOTATION,
+    UPGRADING_ANNOTATION,
+} from "../../../provider/model/upgrade";
+import { check, completeInputs } from "../../../provider/inputs/check";
+import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
+
+const TARGET = "v1.36.4+k0s.0";
+const CONTROLLERS = ["c1", "c2", "c3"];
+const BASE = cluster();
+const UPGRADED = {
+    helper: { ...BASE.helper, k0sVersion: TARGET },
+    controlNodes: CONTROLLERS.map((name) => controlNode(name, { k0sVersion: TARGET })),
+};
+
+function decide(
+    name: string,
+    facts: Partial<ClusterFacts>,
+    change: Partial<UpgradeSituation> = {},
+): ReturnType<typeof planUpgrade> {
+    const kind = name.startsWith("w") ? "worker" : "controller";
+    return planUpgrade({
+        target: TARGET,
+        inputs: completeInputs(kind, {}),
+        host: (kind === "worker" ? workerHost : controllerHost)(name, { marker: marker(name, kind) }),
+        cluster: { ...BASE, ...facts },
+        nodeName: name,
+        peerAddress: address(name),
+        repair: { drift: [], action: "nothing", uncordon: false, lookAgain: false },
+        changesSettings: false,
+        inProgress: [],
+        ...change,
+    });
+}
+
+function planned(...args: Parameters<typeof decide>): Upgrade {
+    const plan = decide(...args);
+    assert.equal(plan?.kind, "upgrade");
+    return plan;
+}
+
+function blockers(...args: Parameters<typeof decide>): string {
+    return planned(...args)
+        .blockers.map(({ what }) => what)
+        .join("; ");
+}
+
+describe("planning an upgrade", () => {
+    for (const [title, facts, expected] of [
+        ["MKE", { mke: true }, /mkectl upgrade/],
+        ["controllers of unknown version", { controlNodes: [] }, /autopilot/],
+        [
+            "to leave a kubelet four minors behind",
+            { nodes: [node("w1", { kubeletVersion: "v1.32.9+k0s" })] },
+            /Node w1/,
+        ],
+    ] as const) {
+        it(`refuses ${title}`, () => {
+            const plan = decide("c3", facts);
+            assert.equal(plan?.kind, "refuse");
+            assert.match(plan.what, expected);
+        });
+    }
+
+    it("leaves a newer node alone", () => assert.equal(decide("c3", {}, { target: "v1.36.1+k0s.0" }), undefined));
+
+    it("defers a controller for an unhealthy member, but not for a broken worker", () => {
+        assert.match(
+            blockers("c3", { members: [member("c1"), member("c2", { health: "unhealthy" }), member("c3")] }),
+            /c2/,
+        );
+        assert.equal(
+            blockers("c3", { nodes: [node("w1", { ready: false, annotations: { [UPGRADING_ANNOTATION]: TARGET } })] }),
+            "",
+        );
+    });
+
+    it("defers a worker behind an unfinished upgrade, unless this run is performing it", () => {
+        const facts = {
+            ...UPGRADED,
+            nodes: [node("w1"), node("w2", { annotations: { [UPGRADING_ANNOTATION]: TARGET } })],
+        };
+        assert.match(blockers("w1", facts), /Node w2 has not completed/);
+        assert.equal(blockers("w1", facts, { inProgress: ["w2"] }), "");
+    });
+
+    it("counts NotReady workers against maxUnavailable", () => {
+        const facts = {
+            ...UPGRADED,
+            nodes: [node("w1"), node("w2", { ready: false, annotations: { "pulumi-mke/pool": "a" } })],
+        };
+        const within = (maxUnavailable: number): string =>
+            blockers("w1", facts, { inputs: completeInputs("worker", { pool: { name: "a", maxUnavailable } }) });
+        assert.deepEqual([within(1), within(2)], ["maxUnavailable is used up by w2", ""]);
+    });
+
+    it("drains only if another Node could take the pods", () => {
+        const others = [
+            node("w2"),
+            node("w2", { unschedulable: true }),
+            node("c1", { taints: [{ key: "control-plane", effect: "NoSchedule" }] }),
+        ];
+        assert.deepEqual(
+            others.map((other) => planned("w1", { nodes: [node("w1"), other] }).drain),
+            [true, false, false],
+        );
+    });
+
+    it("tolerates only the controller versions in a valid record", () => {
+        const problems = (text: string): number => {
+            const upgrade = upgradeRecordIn({ [UPGRADE_ANNOTATION]: text });
+            const facts = {
+                ...BASE,
+                controlNodes: [controlNode("c2", { k0sVersion: TARGET })],
+                ...(upgrade && { upgrade }),
+            };
+            return versionProblems(facts, { nodeNames: [], memberIds: [] }).length;
+        };
+        const records = [TARGET, "v1.36.9+k0s.0"].map((to) =>
+            JSON.stringify({ owner: "a", versions: [BINARY.version, to] }),
+        );
+        assert.deepEqual([...records, "{", "null"].map(problems), [0, 1, 1, 1]);
+    });
+});
+
+describe("upgrade paths", () => {
+    it("order versions by number, prerelease and build", () => {
+        const sorted = ["v1.35.9+k0s.0", "v1.35.10+k0s.0", "v1.36.0-rc.1+k0s.0", "v1.36.0+k0s.2", "v1.36.0+k0s.10"];
+        assert.deepEqual(sorted.toReversed().sort(compareVersions), sorted);
+    });
+
+    for (const [from, to, expected] of [
+        ["1.35.2", "1.36.3", /^allowed$/],
+        ["1.32.1", "1.32.9", /^allowed$/],
+        ["1.36.3", "1.36.2", /downgrade/],
+        ["1.34.3", "1.36.3", /upgrade to 1.35 first/],
+        ["1.33.8", "1.34.3", /not supported/],
+        ["1.36.3", "1.37.0", /not supported/],
+        ["1.34.3", "1.35.1", /join token/],
+        ["1.36.3", "2.36.3", /not a known/],
+    ] as const) {
+        it(`${from} to ${to}: ${expected.source}`, () =>
+            assert.match(upgradePathProblem(`v${from}+k0s.0`, `v${to}+k0s.0`) ?? "allowed", expected));
+    }
+
+    it("recognise containerd 1 drop-ins, but not comments or nested keys", () => {
+        const files = [
+            "version=2 # old",
+            '[plugins."io.containerd.grpc.v1.cri".registry]',
+            "# version = 2\nversion = 3",
+            "[a]\nversion = 2",
+        ];
+        assert.deepEqual(
+            files.map((content) => dropInProblem("a.toml", content) !== undefined),
+            [true, true, false, false],
+        );
+    });
+
+    it("fail the preview only if the target changes, so that a refresh still works", () => {
+        const news = { upgrade: "in-place", k0s: { version: TARGET } };
+        const files = { "/etc/k0s/containerd.d/a.toml": { content: "version = 2" } };
+        assert.throws(() => requireUpgradePath({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
+        assert.throws(() => requireUpgradePath({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
+        assert.doesNotThrow(() => requireUpgradePath({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));
+    });
+
+    it("need a complete target version", () => {
+        const fails = (k0s: object): boolean =>
+            check("worker", { upgrade: "in-place", k0s }).failures.some(({ property }) => property === "k0s.version");
+        assert.deepEqual([{}, { version: "v1.36.4" }, { version: TARGET }].map(fails), [true, true, false]);
+    });
+});

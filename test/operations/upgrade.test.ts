@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import { hostReportOf } from "../../provider/inspect/host-report";
+import { dryRun } from "../../provider/operations/dry-run";
+import { Run } from "../../provider/run/run";
+import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { K0S_VERSION, RESOURCES } from "../world/sim";
+import { linesOf, stagesOf, World } from "../world/support/interruption";
+import { isRestart, NEXT_PATCH, runningVersion, upgradeTo } from "../world/support/upgrade";
+
+const PENDING = [`upgrade pending: k0s ${K0S_VERSION} to ${NEXT_PATCH}`];
+
+describe("upgrading a node", function () {
+    this.timeout("3m");
+    let world: World;
+    afterEach(() => world.close());
+
+    it("needs the opt-in, defers a worker until the controllers are done, and keeps an administrator's cordon", async () => {
+        world = await World.start(["w1"]);
+        const { sim } = world;
+        const inputs = { ...upgradeTo(sim, NEXT_PATCH), labels: { zone: "a" } };
+        const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);
+        const stored = await world.update("c1", c1.id, c1.outs, { k0s: inputs.k0s });
+        const log = await linesOf(async () => (w1.outs = await world.update("w1", w1.id, w1.outs, inputs)));
+        assert.match(log.join("\n"), /warning: upgrade deferred: controllers are upgraded first/);
+        assert.deepEqual([stored["drift"], w1.outs["drift"], sim.events.filter(isRestart)], [[], PENDING, []]);
+        assert.deepEqual((await world.refresh("w1", w1))["drift"], PENDING);
+
+        sim.cluster.store.update(
+            RESOURCES.nodes,
+            "w1",
+            (node) => void (node.spec = { ...node.spec, unschedulable: true }),
+        );
+        const both = await Promise.all([
+            world.update("w1", w1.id, w1.outs, inputs),
+            world.update("c1", c1.id, stored, inputs),
+        ]);
+        for (const { status, drift, k0sVersion } of both)
+            assert.deepEqual([status, drift, k0sVersion], ["ready", [], NEXT_PATCH]);
+        assert.deepEqual(
+            sim.events.filter(isRestart).map(({ host }) => host),
+            ["c1", "w1"],
+        );
+        assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["unschedulable"], true);
+        assert.equal(sim.cluster.store.get(RESOURCES.nodes, "c1")?.metadata.labels?.["zone"], "a");
+    });
+
+    it("runs the steps that inspect lists, and a node that joins meanwhile gets the oldest version", async () => {
+        world = await World.start(["c2", "c3"]);
+        const target = upgradeTo(world.sim, NEXT_PATCH);
+        const { id, outs } = await world.create("c1", target);
+        assert.deepEqual(outs["drift"], PENDING);
+        const inputs = inputsOf(outs);
+        const { update } = hostReportOf(
+            { ...inputs, name: "c1" },
+            await dryRun(new Run(), inputs, outs as unknown as NodeOutputs),
+        );
+        const steps = await stagesOf(() => world.update("c1", id, outs, target));
+        assert.deepEqual(update, { does: "upgrade", steps, notes: [`k0s ${K0S_VERSION} to ${NEXT_PATCH}`] });
+
+        assert.deepEqual((await world.create("w1", target)).outs["drift"], PENDING);
+        assert.deepEqual(world.sim.hosts.map(runningVersion), [NEXT_PATCH, K0S_VERSION, K0S_VERSION, K0S_VERSION]);
+        world.sim.assertInvariants();
+    });
+});

@@ -1,0 +1,133 @@
+import assert from "node:assert/strict";
+import type { Bag } from "../../../provider/model/bag";
+import { K0S_VERSION, RESOURCES } from "../../world/sim";
+import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
+import type { AdviceCase, Operator } from "./operator";
+
+const PREVIOUS = "v1.35.2+k0s.0";
+
+/** Adopts every node, then sets the target version in the program. */
+async function requestUpgrade(operator: Operator, version: string, inputs: Bag = {}): Promise<void> {
+    const names = [...operator.unmanaged];
+    for (const name of names) operator.declare(name, inputs);
+    await operator.up();
+    for (const name of names) operator.declare(name, upgradeTo(operator.sim, version));
+}
+
+function restarted({ sim }: Operator): string[] {
+    return sim.events.filter(isRestart).map(({ host = "" }) => host);
+}
+
+/** The first controller to restart does not come up. Returns its name. */
+async function failFirstController(operator: Operator): Promise<string> {
+    const { sim } = operator;
+    await requestUpgrade(operator, K0S_VERSION);
+    sim.onEvent(({ what, host = "" }) => {
+        if (what === "swap-binary") sim.find(host).files.write(DROP_IN, LEGACY_DROP_IN);
+    });
+    await operator.expectRefusal();
+    sim.onEvent(undefined);
+    const failed = operator.quote(/rollout has stopped at (\w+)/);
+    assert.deepEqual(restarted(operator), [failed]);
+    assert.ok(sim.cluster.etcd.works);
+    return failed;
+}
+
+export const UPGRADE_CASES: readonly AdviceCase[] = [
+    {
+        topic: "upgrade-refused",
+        title: "converting a worker's containerd drop-in",
+        version: PREVIOUS,
+        running: ["w1"],
+        async play(operator, sim) {
+            sim.find("w1").files.write(DROP_IN, LEGACY_DROP_IN);
+            await requestUpgrade(operator, K0S_VERSION);
+            await operator.expectRefusal();
+            assert.deepEqual(restarted(operator), []);
+            sim.find("w1").files.write(operator.quote(/(\/\S+) is in containerd 1 format/), "version = 3\n");
+        },
+    },
+    {
+        topic: "upgrade-refused",
+        title: "a drop-in on a controller whose update has not started",
+        version: PREVIOUS,
+        running: ["c2", "c3"],
+        async play(operator, sim) {
+            sim.find("c3").files.write(DROP_IN, LEGACY_DROP_IN);
+            await operator.adopt("c1", upgradeTo(sim, K0S_VERSION));
+            await operator.expectRefusal();
+            assert.deepEqual(restarted(operator), []);
+            assert.equal(operator.quote(/controller (\S+): \//), sim.find("c3").address);
+            sim.find("c3").files.remove(DROP_IN);
+        },
+    },
+    {
+        topic: "upgrade-refused",
+        title: "changing a drop-in in `files` together with the version",
+        version: PREVIOUS,
+        async play(operator, sim) {
+            operator.declare("c1", upgradeTo(sim, K0S_VERSION));
+            const old = { content: LEGACY_DROP_IN };
+            await operator.adopt("w1", {
+                ...upgradeTo(sim, K0S_VERSION),
+                files: { [DROP_IN]: old, "/etc/k0s/containerd.d/obsolete.toml": old },
+            });
+            assert.equal(runningVersion(sim.find("w1")), PREVIOUS);
+            await operator.expectRefusal();
+            operator.declare("w1", { files: { [DROP_IN]: { content: "version = 3\n" } } });
+        },
+    },
+    {
+        topic: "upgrade-refused",
+        title: "correcting a source that has the old version",
+        async play(operator, sim) {
+            await requestUpgrade(operator, NEXT_PATCH);
+            operator.declare("c1", { k0s: { ...upgradeTo(sim, K0S_VERSION).k0s, version: NEXT_PATCH } });
+            await operator.expectRefusal();
+            assert.deepEqual(sim.find("c1").files.list("/usr/local/bin"), ["k0s"]);
+            operator.declare("c1", upgradeTo(sim, operator.quote(/expected (\S+)/)));
+        },
+    },
+    {
+        topic: "upgrade-failed",
+        title: "relaxing a disruption budget",
+        running: ["w1", "w2"],
+        async play(operator, sim) {
+            const workers = ["w1", "w2"];
+            for (const name of workers) sim.addPod(name, { name, blocked: true });
+            await requestUpgrade(operator, NEXT_PATCH, { drain: { timeout: 10 } });
+            await operator.expectRefusal();
+            assert.deepEqual(restarted(operator), ["c1"]);
+            assert.ok(sim.cluster.store.list(RESOURCES.nodes).every(({ spec }) => spec?.["unschedulable"] !== true));
+            for (const name of workers)
+                sim.cluster.store.update(
+                    RESOURCES.pods,
+                    name,
+                    (pod) => void (pod.metadata.annotations = {}),
+                    "default",
+                );
+        },
+    },
+    {
+        topic: "upgrade-failed",
+        title: "fixing a controller that does not start",
+        version: PREVIOUS,
+        running: ["c2", "c3"],
+        async play(operator, sim) {
+            sim.find(await failFirstController(operator)).files.remove(DROP_IN);
+        },
+    },
+    {
+        topic: "upgrade-failed",
+        title: "restoring the previous binary and abandoning the upgrade",
+        version: PREVIOUS,
+        running: ["c2", "c3"],
+        async play(operator, sim) {
+            const failed = await failFirstController(operator);
+            operator.followRunbook(failed, /./);
+            for (const name of operator.program.keys()) operator.declare(name, upgradeTo(sim, PREVIOUS));
+            await operator.refresh();
+            assert.equal(runningVersion(sim.find(failed)), PREVIOUS);
+        },
+    },
+];

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { it } from "mocha";
+import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { K0S_VERSION } from "../../world/sim";
+import {
+    isRestart,
+    NEXT_PATCH,
+    restartViolations,
+    runningVersion,
+    upgradeBackups,
+    upgradeLeftovers,
+    upgradeTo,
+} from "../../world/support/upgrade";
+import { describeEngine, type Scene } from "./scene";
+
+const WORKERS = ["w1", "w2"];
+
+describeEngine("a rolling upgrade of components", (start) => {
+    it("upgrades every node in one run, and refuses a downgrade in the preview @long", async () => {
+        const scene = await start(["c2", "c3", ...WORKERS]);
+        const { sim, engine } = scene;
+        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of WORKERS) {
+            sim.addSettled(name, "worker");
+            sim.addPod(name, { name });
+        }
+        await engine.up(program(scene, K0S_VERSION));
+        const violations: string[] = [];
+        sim.onEvent((event) => {
+            if (isRestart(event)) violations.push(...restartViolations(sim, event.host ?? "", NEXT_PATCH));
+        });
+
+        await engine.up(program(scene, NEXT_PATCH));
+        assert.deepEqual(sim.hosts.map(runningVersion), Array<string>(5).fill(NEXT_PATCH));
+        assert.deepEqual([violations, upgradeLeftovers(sim), upgradeBackups(sim).length], [[], [], 1]);
+        assert.deepEqual((await engine.up(program(scene, NEXT_PATCH))).changes, { same: 8 });
+        await assert.rejects(engine.preview(program(scene, K0S_VERSION)), /is a downgrade/);
+    });
+});
+
+function program({ sim }: Scene, version: string): PulumiFn {
+    const addresses = (names: readonly string[]): string[] => names.map((name) => sim.find(name).address);
+    const shared = { connection: sim.connectionArgs("c1"), ...upgradeTo(sim, version) };
+    return () => {
+        const { cluster } = new MkeControlPlane("cp", { ...shared, hosts: addresses(["c1", "c2", "c3"]) });
+        new MkeWorkerPool("pool", { ...shared, cluster, hosts: addresses(WORKERS) });
+        return Promise.resolve();
+    };
+}

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { nodeProvider } from "../../../provider/node-provider";
+import { Run } from "../../../provider/run/run";
+import { NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
+import type { World } from "../../world/support/interruption";
+import { describeKilled, type Operation, type State } from "./killing";
+import { everywhere } from "./spread";
+
+/** In a process of its own, as after a kill. */
+async function upgrade(world: World, node: string, { id, outs }: State): Promise<void> {
+    const provider = nodeProvider(node.startsWith("w") ? "worker" : "controller", new Run());
+    await provider.update(id, outs, await world.checked(node, upgradeTo(world.sim, NEXT_PATCH)));
+    assert.equal(runningVersion(world.sim.find(node)), NEXT_PATCH);
+}
+
+/** A lone controller has no quorum while it restarts. */
+const ALONE = /no quorum at|not a pulumi-mke program/;
+
+function upgrading(title: string, node: string, settled: readonly string[]): Operation {
+    return {
+        ...{ title: `upgrading ${title}`, node, settled },
+        ...(!settled.includes("c2") && { except: ALONE }),
+        prepare: async (world) => {
+            if (node === "w1") await upgrade(world, "c1", await world.create("c1"));
+            return world.create(node);
+        },
+        run: (world, state) => upgrade(world, node, state),
+    };
+}
+
+const LEADER = upgrading("the etcd leader", "c1", ["c2", "c3"]);
+
+describeKilled("an upgrade that is killed at the swap or the restart and run again", [LEADER], (moments) =>
+    moments.filter(({ what }) => /swap-binary|service restart/.test(what)),
+);
+
+describeKilled(
+    "an upgrade that is killed at any of its changes and run again @long",
+    [LEADER, upgrading("a lone controller", "c1", []), upgrading("a worker", "w1", ["w1"])],
+    everywhere,
+);
