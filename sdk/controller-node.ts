@@ -5,8 +5,8 @@ import { refuseSkippedRemoval } from "./options";
 import { controllerStub } from "./stub";
 
 /**
- * A controller of an MKE 4 or k0s cluster: a machine that runs the API server and is a voting member of etcd. Creating
- * it joins the machine to the cluster, deleting it takes the member out of etcd and resets the machine.
+ * A controller of an MKE 4 or k0s cluster: it runs the API server and a voting etcd member. Creating the resource
+ * joins or adopts the host. Deleting it removes the etcd member and resets the host, which erases its k0s data.
  */
 export class MkeControllerNode extends MkeNode {
     /** etcd member ID, hexadecimal without leading zeros. */

@@ -6,18 +6,23 @@ import type { ClusterArgs, ConnectionArgs } from "./connection-args";
 import { showPlainly } from "./program-error";
 import { sdk } from "./program-sdk";
 
-/** How to find a cluster. */
+/** Arguments that locate a cluster, common to all functions. */
 export interface LookArgs {
-    /** The cluster, as a node's input or output `cluster` has it. */
+    /** The cluster to query. Accepts a node's `cluster` input or output. */
     cluster: pulumi.Input<ClusterArgs>;
-    /** The login for controllers that have none of their own in `cluster`, without its `hostKey`. Default: as for nodes. */
+    /**
+     * SSH settings for controllers that have none in `cluster`; `hostKey` is ignored. Default: root on port 22, using
+     * the agent at `SSH_AUTH_SOCK`.
+     */
     connection?: pulumi.Input<ConnectionArgs>;
-    /** Seconds for the whole call; an `up` tries that long to find a controller that answers. Default 60. */
+    /**
+     * Timeout of the whole call in seconds. `pulumi up` retries unreachable controllers until it expires. Default 60.
+     */
     timeout?: pulumi.Input<number>;
 }
 
 export interface GetClusterArgs extends LookArgs {
-    /** True: where the cluster cannot be looked at, the answer is undefined, and no error. Default false. */
+    /** Return `undefined` instead of failing if the cluster cannot be queried. Default false. */
     optional?: pulumi.Input<boolean>;
 }
 
@@ -27,17 +32,23 @@ export interface GetKubeconfigArgs extends LookArgs {
      * Default: the cluster's external address, else the first of `cluster.controllers`.
      */
     server?: pulumi.Input<string>;
-    /** Name for a certificate of its own, which cannot be revoked. What it may do is said by RBAC. Default: the admin of k0s. */
+    /**
+     * User name to issue a client certificate for. The certificate cannot be revoked; RBAC determines its permissions.
+     * Default: the k0s admin, with full access.
+     */
     user?: pulumi.Input<string>;
-    /** Groups of `user`. Default none. Error: without `user`, or with `system:masters`, for which no cluster signs. */
+    /** Groups in the client certificate. Requires `user`. Must not include `system:masters`. Default: none. */
     groups?: pulumi.Input<readonly pulumi.Input<string>[]>;
-    /** Life of `user`'s certificate in hours; another one is made when half of it is over. Default 8760, a year, which is also the most that a cluster signs for by default. */
+    /**
+     * Lifetime of the certificate for `user` in hours, at least 1. A new certificate is issued after half that time.
+     * Default 8760 (one year), which is also a cluster's default maximum.
+     */
     expiresAfter?: pulumi.Input<number>;
 }
 
 /**
- * Looks at a cluster, once and without changing anything: members, ghosts, Nodes and whose they are, locks, interrupted
- * operations. It sees the cluster as it is when the program runs, before anything that the program changes.
+ * Reports a cluster's etcd members, ghost members, Nodes and their owners, locks and interrupted operations.
+ * Read-only. The result reflects the time of the call, before the update changes any node.
  */
 export function getCluster(
     args: pulumi.Unwrap<GetClusterArgs> & { readonly optional: true },
@@ -48,8 +59,8 @@ export function getCluster(args: pulumi.Unwrap<GetClusterArgs>): Promise<Cluster
 }
 
 /**
- * The same with outputs among the arguments. In a preview the answer is unknown while one of them is, and also, with a warning,
- * where no controller can be asked.
+ * Like `getCluster`, but accepts and returns outputs. In a preview the result is unknown if an argument is unknown or,
+ * with a warning, if no controller is reachable.
  */
 export function getClusterOutput(
     args: GetClusterArgs & { readonly optional: true },
@@ -62,16 +73,19 @@ export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterRep
 }
 
 /**
- * A kubeconfig for `@pulumi/kubernetes`, kubectl and others, as a secret. Its text is the same in every run until its certificate
- * is due, so that a second `up` changes nothing. In a preview it is unknown while one of the arguments or its certificate is, and
- * also, with a warning, where no controller can be asked.
+ * Returns a kubeconfig as a secret, for `@pulumi/kubernetes` or kubectl. It is identical across runs until its
+ * certificate is renewed. In a preview it is unknown if an argument is unknown, if the certificate has yet to be
+ * issued or, with a warning, if no controller is reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
     const found = sdk.output(args).apply((known) => orUnknown("getKubeconfig", () => kubeconfigOf(known)));
     return sdk.secret<string>(found);
 }
 
-/** The same as `getKubeconfigOutput`: a promise could not be a secret, and the key would lie open in the state. */
+/**
+ * Alias of `getKubeconfigOutput`. It returns an output because a promise cannot be marked secret, which would expose
+ * the private key in state.
+ */
 export const getKubeconfig: typeof getKubeconfigOutput = getKubeconfigOutput;
 
 /** Loaded with the first call: a program that makes none does not wait for it. */

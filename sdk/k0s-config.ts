@@ -4,11 +4,11 @@
  */
 import type { Input } from "@pulumi/pulumi";
 
-/** What `k0s config create` prints. */
+/** A k0s `ClusterConfig`, as printed by `k0s config create`. */
 export interface K0sConfig {
-    /** `k0s.k0sproject.io/v1beta1`. */
+    /** Must be `k0s.k0sproject.io/v1beta1` if set. */
     apiVersion?: Input<string>;
-    /** `ClusterConfig`. */
+    /** Must be `ClusterConfig` if set. */
     kind?: Input<string>;
     metadata?: Input<{ name?: Input<string>; namespace?: Input<string> }>;
     spec?: Input<K0sConfigSpec>;
@@ -29,25 +29,28 @@ export interface K0sConfigSpec {
     telemetry?: Input<{ enabled?: Input<boolean> }>;
 }
 
-/** Arguments for a program that k0s runs. */
+/** Command-line arguments of a component that k0s runs. */
 export interface K0sProgramSpec {
-    /** Name without dashes to value. */
+    /** Extra flags, keyed by name without leading dashes. */
     extraArgs?: Input<Readonly<Record<string, Input<string>>>>;
-    /** Arguments as they are, after all others. */
+    /** Arguments appended verbatim after all others. */
     rawArgs?: Input<readonly Input<string>[]>;
 }
 
 export interface K0sApiSpec extends K0sProgramSpec {
-    /** Address of this controller. A joining controller gets its own. */
+    /**
+     * API address of a controller. Set automatically for each host; use the node's `privateAddress` input to choose
+     * it.
+     */
     address?: Input<string>;
     onlyBindToAddress?: Input<boolean>;
-    /** Address or name of a balancer in front of all controllers. */
+    /** Address or DNS name of a load balancer in front of all controllers. */
     externalAddress?: Input<string>;
     /** Port of the Kubernetes API. */
     port?: Input<number>;
-    /** Port of the API that controllers join by. */
+    /** Port of the k0s API, which controllers use to join. */
     k0sApiPort?: Input<number>;
-    /** Further names and addresses in the certificate. */
+    /** Additional DNS names and IP addresses in the API server's certificate. */
     sans?: Input<readonly Input<string>[]>;
 }
 
@@ -74,6 +77,6 @@ export interface K0sNetworkSpec {
 export interface K0sFeatureGate {
     name: Input<string>;
     enabled?: Input<boolean>;
-    /** Programs it is for, e.g. `kubelet`. */
+    /** Components that the feature gate applies to, e.g. `kubelet`. */
     components?: Input<readonly Input<string>[]>;
 }

@@ -5,14 +5,14 @@ import { MkeNode } from "./node";
 import { workerStub } from "./stub";
 
 /**
- * A worker of an MKE 4 or k0s cluster. Creating it joins the machine to the cluster, deleting it drains the node, takes it
- * out of the cluster and resets the machine.
+ * A worker of an MKE 4 or k0s cluster. Creating the resource joins or adopts the host. Deleting it drains and removes
+ * the node and resets the host, which erases its k0s data.
  */
 export class MkeWorkerNode extends MkeNode {
-    /** The API server it joined through, e.g. `https://10.0.0.1:6443`. */
+    /** URL of the API server that the worker joined through, e.g. `https://10.0.0.1:6443`. */
     declare readonly apiServer: pulumi.Output<string>;
 
-    /** The input, where there was one. */
+    /** The `pool` input, if set. */
     declare readonly pool: pulumi.Output<PoolInputs | undefined>;
 
     constructor(name: string, args: MkeWorkerNodeArgs, opts?: pulumi.CustomResourceOptions) {

@@ -13,10 +13,10 @@ import { lift } from "../lift";
 import { ProgramError } from "../program-error";
 import { Bootstrap } from "./bootstrap";
 
-/** What the nodes of a control plane have in common, and each host may have otherwise. */
+/** Controller inputs that apply to all hosts unless a host overrides them. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
 
-/** Inputs of a controller, for all of them, and the hosts. */
+/** Inputs of a control plane: its hosts and the inputs that its controllers share. */
 export interface MkeControlPlaneArgs extends ControllerInputs {
     /** Addresses, or a record by keys of your own. At least one is a controller already, unless `cluster.controllers` names one or `bootstrap` is set. */
     hosts: Hosts<ControllerInputs>;
@@ -27,34 +27,37 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
      * the hosts. MKE clusters are installed by mkectl instead. Default `false`.
      */
     bootstrap?: boolean;
-    /** Makes the machine of each host. Default: the machines are there. */
+    /** Callback that creates the machine for each host. Default: the machines must already exist. */
     machine?: MakeMachine;
     /**
-     * How nodes and machines are replaced. `replace-first`: all new ones join before the first old one leaves (3 → 6 → 3). `in-place`:
-     * one after the other, each out before it comes back (3 → 2 → 3), for addresses that stay. Default `replace-first`.
+     * How controllers and their machines are replaced. `replace-first` joins all new controllers before removing any
+     * old one (3 → 6 → 3). `in-place` removes and rejoins one at a time (3 → 2 → 3), for fixed addresses. Default
+     * `replace-first`.
      */
     strategy?: "replace-first" | "in-place";
     /**
-     * Removal of the whole: `fail`, which keeps `cluster.minControllers`, or `reset`, which ends the cluster; the first host is then the
-     * last to go. An `up` stores it before `destroy` can see it. Default `fail`.
+     * What to do when the control plane is destroyed. `fail` refuses to go below `cluster.minControllers`. `reset`
+     * destroys the cluster and its data, removing the first host last. Run `pulumi up` to store a change before
+     * `pulumi destroy`. Default `fail`.
      */
     onDestroy?: "fail" | "reset";
     /**
-     * As for a node. Default: `controllers` are the hosts, `connection` is that of the nodes, and `minControllers` the number of
-     * hosts, one less with `in-place`. The current limits also apply to hosts that are deleted from `hosts`.
+     * Cluster settings for all controllers. `controllers` defaults to the hosts, `connection` to that of the nodes,
+     * and `minControllers` to the number of hosts (one less with `in-place`). The current limits also apply to hosts
+     * deleted from `hosts`.
      */
     cluster?: Partial<ClusterArgs>;
 }
 
-/** The controllers of a cluster, in the order that keeps it alive. */
+/** The controllers of a cluster, added, replaced and removed in an order that preserves etcd quorum. */
 export class MkeControlPlane extends sdk.ComponentResource {
-    /** By the keys of their hosts. */
+    /** The node resources, by host key. */
     readonly nodes: Readonly<Record<string, MkeControllerNode>>;
-    /** For workers and functions: known once all controllers are there. */
+    /** Value for the `cluster` input of workers and functions. Resolves after all controllers have joined. */
     readonly cluster: pulumi.Output<pulumi.Unwrap<ClusterArgs>>;
-    /** IDs of the etcd members, hexadecimal, by the keys of their hosts. */
+    /** Hexadecimal etcd member IDs, by host key. */
     readonly members: pulumi.Output<Readonly<Record<string, string>>>;
-    /** What differs from what it should be, a sentence each, after the name of its Node. */
+    /** Drift of all nodes: one sentence per difference, prefixed with the Node name. */
     readonly drift: pulumi.Output<readonly string[]>;
     private admin?: pulumi.Output<string>;
 
@@ -110,7 +113,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         this.drift = driftOf(this.nodes);
     }
 
-    /** For the admin, as `getKubeconfigOutput` answers it. The cluster is asked for it only where a program reads this. */
+    /** Admin kubeconfig, as a secret from `getKubeconfigOutput`. Fetched only if the program reads this property. */
     get kubeconfig(): pulumi.Output<string> {
         return (this.admin ??= getKubeconfigOutput({ cluster: this.cluster }));
     }

@@ -5,33 +5,42 @@ import { normalAddress } from "../../provider/model/addresses";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 
-/** What a host has otherwise than the others: inputs of its node, each in place of the component's, and resource options. */
+/** Per-host settings: resource options, and node inputs that each replace the component's input of the same name. */
 export type HostArgs<Inputs> = Inputs & {
-    /** Its address. Default: its key. */
+    /** IP address or host name of the machine. Default: the host's key in `hosts`. */
     host?: pulumi.Input<string>;
-    /** Resource options of its node, `aliases` of one that moves here for example. */
+    /** Resource options of the host's node, such as `aliases` when moving an existing node into the component. */
     opts?: pulumi.CustomResourceOptions;
 };
 
-/** Hosts of a component: addresses, or by a key of your own what each is. The node's resource is named `<component>-<key>`. */
+/**
+ * Hosts of a component: a list of addresses, or a record with keys of your choice. Each node resource is named
+ * `<component>-<key>`.
+ */
 export type Hosts<Inputs> = readonly string[] | Readonly<Record<string, pulumi.Input<string> | HostArgs<Inputs>>>;
 
-/** Options for the resource of a machine, to be handed on as they are. */
+/** Resource options that the `machine` callback must pass to the machine's resource. */
 export interface MachineOptions {
     parent: pulumi.Resource;
-    /** What has to be there before the machine is touched. */
+    /** Resources that must be ready before the machine is created or changed. */
     dependsOn: pulumi.Resource[];
-    /** True where the next machine gets the address of this one. */
+    /** Set if the replacement machine reuses the address, so the old machine must be deleted first. */
     deleteBeforeReplace?: true;
 }
 
-/** What a node has to know of its machine. */
+/** Result of the `machine` callback, which ties a node to its machine. */
 export interface Machine {
-    /** Its address. Default: the host's. Error: no output of the machine, and no `triggers` either; in place: another one than the host's. */
+    /**
+     * Address of the machine. Must be an output of the machine's resource unless `triggers` is set. With the strategy
+     * `in-place`, it must match the address in `hosts`. Default: the address in `hosts`.
+     */
     host?: pulumi.Input<string>;
-    /** What changes with the machine, its id for example, so that the node leaves before it; in place of the component's `triggers`. */
+    /**
+     * Values that change when the machine is replaced, such as its ID, so that the node is removed before the machine
+     * is deleted. Default: the component's `triggers`.
+     */
     triggers?: pulumi.Input<readonly unknown[]>;
-    /** What the node waits for besides. */
+    /** Additional resources that the node depends on. Default: none. */
     dependsOn?: pulumi.CustomResourceOptions["dependsOn"];
 }
 

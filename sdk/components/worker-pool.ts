@@ -7,29 +7,32 @@ import { MkeWorkerNode } from "../worker-node";
 import { driftOf } from "./drift";
 import { type Hosts, type MakeMachine, placesIn, withMachine } from "./hosts";
 
-/** What the nodes of a pool have in common, and each host may have otherwise. */
+/** Worker inputs that apply to all hosts unless a host overrides them. */
 type WorkerInputs = Omit<MkeWorkerNodeArgs, "host" | "cluster" | "pool">;
 
-/** Inputs of a worker, for all of them, and the hosts. */
+/** Inputs of a worker pool: its hosts and the inputs that its workers share. */
 export interface MkeWorkerPoolArgs extends WorkerInputs {
-    /** The cluster to join, or to leave; the output `cluster` of an `MkeControlPlane` is one. */
+    /** The cluster that the workers belong to, such as the `cluster` output of an `MkeControlPlane`. */
     cluster: MkeWorkerNodeArgs["cluster"];
-    /** Addresses, or a record by keys of your own. */
+    /**
+     * Worker hosts: a list of addresses, or a record with keys of your choice. Deleting an entry drains the node and
+     * resets its host.
+     */
     hosts: Hosts<WorkerInputs>;
-    /** Makes the machine of each host. Default: the machines are there. */
+    /** Callback that creates the machine for each host. Default: the machines must already exist. */
     machine?: MakeMachine;
     /**
-     * How many of its nodes may be drained, restarted or away at a time, also where other processes are at work: a number, or a part of
-     * the pool, `"25%"`, rounded down to 1 at least. Default: no limit. Error: less than one, or more than all.
+     * Maximum number of the pool's nodes that may be draining, restarting or unavailable at once, across stacks. Must
+     * be a count of at least 1, or a percentage from `"1%"` to `"100%"` (rounded down, minimum 1). Default: no limit.
      */
     maxUnavailable?: pulumi.Input<number | string>;
 }
 
-/** Workers that are alike; they join side by side, and leave so as far as `maxUnavailable` lets them. */
+/** Workers with shared inputs. They join in parallel; `maxUnavailable` limits parallel restarts and removals. */
 export class MkeWorkerPool extends sdk.ComponentResource {
-    /** By the keys of their hosts. */
+    /** The node resources, by host key. */
     readonly nodes: Readonly<Record<string, MkeWorkerNode>>;
-    /** What differs from what it should be, a sentence each, after the name of its Node. */
+    /** Drift of all nodes: one sentence per difference, prefixed with the Node name. */
     readonly drift: pulumi.Output<readonly string[]>;
 
     constructor(name: string, args: MkeWorkerPoolArgs, opts?: pulumi.ComponentResourceOptions) {
