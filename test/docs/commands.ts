@@ -84,6 +84,12 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ],
         ["pulumi up", cannot(MACHINES, e2e("components", "await engine.up(moved)"))],
     ],
+    "docs/guides/dead-machines.md": [
+        [
+            "PULUMI_MKE_REMOVE_UNREACHABLE=10.0.1.12,10.0.2.7 pulumi up",
+            cannot(MACHINES, e2e("dead-machines", "await asAdvised(")),
+        ],
+    ],
     "docs/guides/destroying.md": [
         ["npm ci", ci("npm ci")],
         [
@@ -135,6 +141,8 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("fixed-addresses", '"mke:ami": image'))],
         ["pulumi preview", cannot(MACHINES, e2e("life", "a preview in which nothing is known yet"))],
         ["pulumi up", cannot(MACHINES, e2e("replacement", "cloud: cloud.url, image"))],
+        ["pulumi up --refresh", cannot(MACHINES, e2e("dead-machines", "{ refresh: true }"))],
+        ["pulumi up --replace URN", cannot(MACHINES, e2e("components", "{ replace: [instance] }"))],
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("fixed-addresses", '"mke:ami": image'))],
         ["pulumi up", cannot(MACHINES, e2e("fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }'))],
     ],

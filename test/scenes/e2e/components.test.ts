@@ -40,6 +40,26 @@ describeEngine(
                 [[], [], [], []],
             );
         });
+
+        it("replaces the dead instance of its first host in one up @long", async () => {
+            const scene = await start([], { wobble: false });
+            const { sim, engine } = scene;
+            cloud = await Cloud.start(sim, "c1");
+            const args = { hosts: ["a", "b", "c"], onUnreachable: "remove-from-cluster" } as const;
+            await engine.up(controlPlane(scene, cloud, "old", { hosts: ["a"] }));
+            await engine.up(controlPlane(scene, cloud, "old", { hosts: args.hosts }));
+            sim.find("c1").powerOff();
+            await sim.pass(300);
+            const voters = watchVoters(scene);
+            const instance = await engine.urnOf("c-a");
+            await engine.up(controlPlane(scene, cloud, "old", args), { replace: [instance] });
+            assert.deepEqual(voters, [2, 3]);
+            assert.deepEqual(
+                cloud.ended.map(({ name }) => name),
+                ["c1"],
+            );
+            sim.assertInvariants();
+        });
     },
     THE_END,
 );
