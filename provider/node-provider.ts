@@ -145,7 +145,7 @@ function asChecked(inputs: Bag): GivenInputs {
 
 function leaveLater(id: string, outs: Bag): { id: string; props: Bag } {
     const log = prefixedLog(nameOf(outs));
-    log.line("its state was written by a later version of pulumi-mke, and stays as it is", "quiet");
+    log.line("its state was written by a later version of pulumi-mke and is left unchanged", "quiet");
     return { id, props: outs };
 }
 

@@ -114,7 +114,7 @@ async function orUnknown<T>(name: string, ask: () => Promise<T>): Promise<T> {
         return await ask();
     } catch (error) {
         if (!sdk.runtime.isDryRun() || !(error instanceof MkeError) || error instanceof InputError) throw error;
-        await sdk.log.warn(`${name}: the answer is not known in this preview. ${error.message}`);
+        await sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`);
         return UNKNOWN;
     }
 }

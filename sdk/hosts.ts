@@ -27,7 +27,7 @@ function claim(claimed: Map<string, string>, host: string, name: string): string
         throw new ProgramError({
             host,
             what: `the resources ${JSON.stringify(other)} and ${JSON.stringify(name)} have the same host`,
-            advice: "A machine is one node: give each resource a host of its own, or take one of them out.",
+            advice: "A machine can be only one node: give each resource its own host, or remove one of the resources.",
         });
     }
     claimed.set(key, name);

@@ -10,7 +10,7 @@ export function refuseImport(name: string, opts: Options): void {
     throw new ProgramError({
         what: `the node ${JSON.stringify(name)} has the option import, and dynamic resources cannot be imported`,
         advice:
-            "Take the option out and run `pulumi up`: a node that is already there is adopted as it is " +
+            "Remove the option and run `pulumi up`: an existing node is adopted automatically " +
             `(${documentPath("guides/adopting-a-cluster.md")}).`,
     });
 }
@@ -21,6 +21,6 @@ export function refuseSkippedRemoval(name: string, opts: Options): void {
     if (option === undefined) return;
     throw new ProgramError({
         what: `the controller ${JSON.stringify(name)} has the option ${option}, which skips its removal from etcd`,
-        advice: "Take the option out, or set allowSkippedRemoval: true if the whole cluster goes with it.",
+        advice: "Remove the option, or set allowSkippedRemoval: true if the whole cluster is destroyed with the controller.",
     });
 }

@@ -3,7 +3,7 @@ import { type ErrorDetails, InputError } from "../provider/basics/errors";
 /** A mistake in the program, found while it runs. */
 export class ProgramError extends InputError {
     constructor(details: Omit<ErrorDetails, "stage">) {
-        super({ stage: "reading the program", ...details });
+        super({ stage: "validating the Pulumi program", ...details });
         showPlainly(this);
     }
 }

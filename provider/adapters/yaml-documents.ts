@@ -48,7 +48,9 @@ function refuseEndless(document: Document): void {
         Alias: (_key, { source, range }, path) => {
             if (!path.some((node) => isNode(node) && "anchor" in node && node.anchor === source)) return undefined;
             const [start = 0, end = start] = range ?? [];
-            document.errors.push(new YAMLParseError([start, end], "BAD_ALIAS", "An alias stands in its own anchor"));
+            document.errors.push(
+                new YAMLParseError([start, end], "BAD_ALIAS", "An alias refers to an anchor that contains it"),
+            );
             return visit.BREAK;
         },
     });

@@ -85,7 +85,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: look.failed };
         deadline.tell(wordsFor(last));
         if (deadline.expired) throw timedOut(options, last);
-        if (options.seesItThrough !== true) await requireEngine(options.stage, "waited for no longer");
+        if (options.seesItThrough !== true) await requireEngine(options.stage, "the wait was cancelled");
         await sleep(Math.min(interval, deadline.remaining));
         interval = Math.min(interval * 2, maxInterval);
     }
@@ -100,7 +100,7 @@ interface LastSeen {
 
 function wordsFor({ found, failed }: LastSeen): string {
     if (found === undefined) return failed ?? "";
-    return failed === undefined ? found : `${found}; then a look failed: ${firstLine(failed)}`;
+    return failed === undefined ? found : `${found}; then a check failed: ${firstLine(failed)}`;
 }
 
 async function lookOnce<T>(look: () => Promise<Look<T>>): Promise<Look<T> | { readonly failed: string }> {

@@ -22,8 +22,8 @@ export async function requireEngine(stage: string, what = "not started"): Promis
     engineIsGone = true;
     throw new EngineGoneError({
         stage,
-        what: `${what}, because the Pulumi CLI that asked for it has ended`,
-        advice: "Run `pulumi up` again (after `pulumi cancel`, if the engine asks for it): it picks up what is half done.",
+        what: `${what}, because the Pulumi CLI that requested it has exited`,
+        advice: "Run `pulumi up` again (after `pulumi cancel`, if the engine asks for it): it resumes the interrupted operation.",
     });
 }
 

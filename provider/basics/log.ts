@@ -45,7 +45,7 @@ function levelNow(prefix: string, write: (line: string) => void): LogLevel {
     const level = levelIn(process.env);
     if (level === undefined && !isUnknownTold) {
         isUnknownTold = true;
-        write(`${prefix}: ${LOG_VARIABLE} is none of ${LEVELS.join(", ")}, and counts as normal`);
+        write(`${prefix}: ${LOG_VARIABLE} must be one of ${LEVELS.join(", ")}; using normal`);
     }
     return level ?? "normal";
 }

@@ -12,7 +12,7 @@ export async function toldOnce<T>(name: string, operation: () => Promise<T>): Pr
         if (error instanceof MkeError) {
             Object.defineProperties(error, {
                 toString: { value: () => name },
-                stack: { value: "failed, for the reason that its error says", configurable: true },
+                stack: { value: "failed; see the error for details", configurable: true },
             });
         }
         throw error;

@@ -5,7 +5,7 @@ import { memberIdToHex } from "../model/cluster";
 import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
-export const FINDING_HELPER = "finding a controller to work through";
+export const FINDING_HELPER = "finding a helper controller";
 
 /** Milliseconds. Member lists of one cluster differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];
@@ -98,20 +98,20 @@ function disagreement(said: readonly Testimony[]): RefusedError {
     return new RefusedError({
         stage: FINDING_HELPER,
         what: sameName
-            ? "the controllers serve different etcd clusters, of one CA and one kube-system UID"
+            ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",
         output: said.map(describe).join("\n"),
         advice: sameName
-            ? "One was restored or started apart from the others. The right one lists all controllers as members and has the " +
-              "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or take it out of " +
+            ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
+              "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
               "`cluster.controllers`. Nothing was changed by this run."
-            : "Name controllers of one cluster only, or say which cluster is meant with `cluster.id`. Nothing was changed by this run.",
+            : "List controllers of one cluster only, or select the cluster with `cluster.id`. Nothing was changed by this run.",
         topic: "second-cluster",
     });
 }
 
 function describe({ connection, members }: Testimony): string {
     const { address, clusterId, caFingerprint, etcdClusterId } = connection.helperFacts;
-    const list = members.length === 0 ? "that no longer answers" : `of ${members.join(", ")}`;
+    const list = members.length === 0 ? "that no longer responds" : `of ${members.join(", ")}`;
     return `${address} has cluster ${clusterId}, CA ${caFingerprint}, etcd ${memberIdToHex(etcdClusterId)} ${list}`;
 }

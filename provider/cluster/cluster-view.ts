@@ -54,7 +54,7 @@ export async function readCluster(
 ): Promise<ClusterFacts> {
     const { helper, helperFacts, kube } = connection;
     const late = (): TimeoutError =>
-        new TimeoutError({ stage: "looking at the cluster", host: helper.address, what: "no answer in time" });
+        new TimeoutError({ stage: "inspecting the cluster", host: helper.address, what: "no response in time" });
     const rounds = looking.get(kube) ?? new Rounds((leases) => see(connection, leases));
     looking.set(kube, rounds);
     const end = Deadline.after(Math.max(deadline.remaining, LOOK_AT_LEAST));
@@ -124,7 +124,7 @@ function toMember({ id, name, peerUrls, learner }: EtcdMemberSeen, health: Membe
 export function hostOf(url: string): string {
     const plain = url.replace(/%[^\]]*(?=\])/, "");
     if (URL.canParse(plain)) return new URL(plain).hostname.replace(/^\[|\]$/g, "");
-    throw new ApiError({ stage: "looking at the cluster", what: `${JSON.stringify(url)} is no URL` });
+    throw new ApiError({ stage: "inspecting the cluster", what: `${JSON.stringify(url)} is not a URL` });
 }
 
 /**

@@ -254,7 +254,7 @@ function controllerStatus({
         throw new (units.controller === undefined ? NotInstalled : Unusable)("it is a worker");
     }
     if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
-    const reason = `its k0s does not answer (unit ${units.controller.active}): ${status.reason}`;
+    const reason = `its k0s does not respond (unit ${units.controller.active}): ${status.reason}`;
     const mayHaveData = data.etcdDatabase || data.etcdDirectories?.length !== 0;
     throw mayHaveData ? new Silent(reason) : new NeverJoined(reason);
 }

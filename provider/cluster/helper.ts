@@ -21,7 +21,7 @@ const CANDIDATE_LIMIT = 20_000;
 const OTHERS_LIMIT = 8_000;
 /** The same for a host that this run has already waited for in vain. */
 const SILENT_LIMIT = 250;
-const IS_TARGET_TOO = "it is the node that is worked on, under another address";
+const IS_TARGET_TOO = "it is the target of this operation, under another address";
 const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
@@ -103,7 +103,7 @@ async function askSlowOnesAgain(
     const candidates = request.onlyToRead === true ? [] : request.candidates.filter(({ host }) => slow.has(host));
     if (candidates.length === 0) return undefined;
     const hosts = candidates.map(({ host }) => host);
-    request.log.line(`asking once more, with more time: ${hosts.join(", ")}`);
+    request.log.line(`retrying with a longer timeout: ${hosts.join(", ")}`);
     skipped.splice(0, Infinity, ...skipped.filter(({ host }) => !hosts.includes(host)));
     return findAmong({ ...request, candidateLimit: deadline.remaining }, candidates, skipped, deadline);
 }
@@ -220,7 +220,7 @@ async function orLate(
     patience: Deadline,
     onLate: () => void,
 ): Promise<Inspected> {
-    const late = new Error("no answer in time");
+    const late = new Error("no response in time");
     try {
         return await before(patience, inspected, () => late);
     } catch (error) {
@@ -243,7 +243,7 @@ function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
     // Most likely it is to become a controller. Where nobody can help, the error names each of them.
     const from = one.isBlank === true ? "debug" : "normal";
     // That the target does not help itself needs no line.
-    if (one.host !== request.target) request.log.line(`not working through ${one.host}: ${one.reason}`, from);
+    if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, from);
     skipped.push(one);
 }
 
@@ -263,7 +263,7 @@ async function connectCandidate(
     candidate: ControllerAddress,
     deadline: Deadline,
 ): Promise<ClusterConnection> {
-    if (candidate.host === request.target) throw new NoCluster("it is the node that is worked on");
+    if (candidate.host === request.target) throw new NoCluster("it is the target of this operation");
     const isOther = (): NoCluster => new NoCluster(IS_TARGET_TOO);
     if (request.itself?.includes(candidate.host)) throw isOther();
     const refuse = ({ addresses }: HostFacts): void => {

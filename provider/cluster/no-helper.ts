@@ -14,10 +14,10 @@ export class LoneControllerError extends RefusedError {
         super({
             stage: FINDING_HELPER,
             host,
-            what: `it is the only controller there is, and it cannot be asked: ${reasonOf(cause)}`,
+            what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
             advice:
                 "Start k0s on it by hand (`systemctl start k0scontroller`) and see why it does not run (`journalctl -u k0scontroller`); " +
-                "or name a running controller of its cluster in `cluster.controllers`. To give the cluster up, set " +
+                "or name a running controller of its cluster in `cluster.controllers`. To destroy the cluster instead, set " +
                 '`onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
                 "then remove the resource.",
             topic: "lone-controller",
@@ -29,7 +29,7 @@ export class LoneControllerError extends RefusedError {
 /** The node itself is the only controller that is named, and serves another cluster than that of the node. */
 export class OtherClusterError extends RefusedError {
     constructor(host: string, cause: Error) {
-        const what = `no other controller is named, and of this one: ${reasonOf(cause)}`;
+        const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
         super({ stage: FINDING_HELPER, host, what, topic: "foreign-cluster", cause });
     }
 }
@@ -104,7 +104,7 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
 }
 
 function whyNobody(named: number, isNew: boolean): string {
-    if (named === 0) return "no controller is named";
+    if (named === 0) return "no controller is listed";
     return isNew
         ? "none of the controllers can be used: there is no cluster behind cluster.controllers"
         : "none of the controllers can be used";
@@ -112,14 +112,14 @@ function whyNobody(named: number, isNew: boolean): string {
 
 /** All that the state names were controllers once. A resource that the program no longer has is removed with what the state says. */
 const REPLACED =
-    "The controllers of its cluster are others by now: name them in `cluster.controllers` and run `pulumi up` again. Where the program no longer " +
-    "has this resource, put it back with them, run `pulumi up`, and then remove it.";
+    "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
+    "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
 
 /** What all beginners meet who describe a cluster of blank machines. */
 function firstControllerAdvice(): string {
     return (
-        "The first controller must exist: make it with k0sctl or mkectl, name it in `cluster.controllers` and run `pulumi up` again, " +
-        `which adopts it where it is a resource too (${documentPath("guides/first-controller.md")}). ` +
+        "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again, " +
+        `which adopts it if it is also declared as a resource (${documentPath("guides/first-controller.md")}). ` +
         "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl. " +
         "If there is a cluster, name a running controller of it."
     );
@@ -128,8 +128,8 @@ function firstControllerAdvice(): string {
 function otherControllerAdvice(target: string | undefined, mayBeGone: boolean): string {
     return (
         "Name a running controller of this cluster in `cluster.controllers`" +
-        `${target === undefined ? "" : `, other than ${target}`}, and check its address and login. ` +
-        (mayBeGone ? "Take one that is gone for good out of it. " : "") +
+        `${target === undefined ? "" : `, other than ${target}`}, and check its address and credentials. ` +
+        (mayBeGone ? "Remove permanently lost controllers from the list. " : "") +
         `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`
     );
 }

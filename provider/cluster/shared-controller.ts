@@ -118,7 +118,7 @@ class SharedController {
 
     private inspected(request: ControllerRequest): Promise<Inspection> {
         const { host } = request.controller;
-        const late = (): Error => new ConnectionError({ stage: FINDING_HELPER, host, what: "no answer in time" });
+        const late = (): Error => new ConnectionError({ stage: FINDING_HELPER, host, what: "no response in time" });
         return before(request.deadline, this.joined(request) ?? this.rounds.ask(request), late);
     }
 

@@ -27,8 +27,7 @@ function otherStorage(status: HostFacts["status"], nodeConfig: unknown): string 
     if (status.state === "answers" && status.singleNode)
         return "it runs with `--single`, a cluster that nothing can join";
     const { type = "etcd", etcd } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["storage"]);
-    if (type !== "etcd")
-        return `its cluster keeps its objects in ${typeof type === "string" ? type : "something else"}`;
+    if (type !== "etcd") return `its cluster stores its data in ${typeof type === "string" ? type : "something else"}`;
     const external = treeOf(etcd)["externalCluster"];
     return external === undefined || external === null ? undefined : "its cluster uses an external etcd";
 }

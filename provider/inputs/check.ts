@@ -43,7 +43,7 @@ export function checkedBy(
         further(inputs, report);
         return { inputs, failures: failures.filter((failure) => !isCopied(failure, failures)) };
     } catch (error) {
-        report("", `cannot be checked, a fault of pulumi-mke: ${messageOf(error)}`);
+        report("", `cannot be validated because of a bug in pulumi-mke: ${messageOf(error)}`);
         return { inputs: given, failures };
     }
 }
@@ -137,7 +137,7 @@ function login(value: unknown, at: string, report: Report): void {
     if (proxy !== undefined) login(proxy, `${at}.proxy`, report);
     checkAlias(bagOf(proxy)["host"], undefined, `${at}.proxy.host`, report);
     if (privateKey === undefined && privateKeyPassword !== undefined) {
-        report(`${at}.privateKeyPassword`, "is given without a privateKey");
+        report(`${at}.privateKeyPassword`, "requires privateKey");
     }
     const isKey = typeof privateKey === "string" && privateKey !== UNKNOWN && keyText(privateKey) === undefined;
     if (isKey && privateKeyPassword !== UNKNOWN) keyContent(privateKey, privateKeyPassword, `${at}.privateKey`, report);
@@ -149,36 +149,39 @@ const keyReader = () => require("../adapters/ssh/private-key") as typeof import(
 function keyContent(key: string, passphrase: unknown, at: string, report: Report): void {
     const isText = typeof passphrase === "string";
     if (passphrase !== undefined && !isText) return;
-    if (!isText && isEncrypted(key)) return report(at, "is encrypted: give privateKeyPassword too, or use an agent");
+    if (!isText && isEncrypted(key)) return report(at, "is encrypted: set privateKeyPassword, or use an agent");
     const read = keyReader().readPrivateKey(key, isText ? passphrase : undefined);
     if ("unusable" in read) report(at, read.unusable);
 }
 
 function k0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report: Report): void {
     if (downloadUrl !== undefined && localPath !== undefined) {
-        report("k0s.localPath", "cannot be given together with k0s.downloadUrl");
+        report("k0s.localPath", "cannot be combined with k0s.downloadUrl");
     }
     if (ociArtifact !== undefined && (downloadUrl !== undefined || localPath !== undefined)) {
-        report("k0s.ociArtifact", "cannot be given together with k0s.downloadUrl or k0s.localPath");
+        report("k0s.ociArtifact", "cannot be combined with k0s.downloadUrl or k0s.localPath");
     }
     if (sha256 !== undefined && downloadUrl === undefined && localPath === undefined) {
-        report("k0s.sha256", "is given without k0s.downloadUrl or k0s.localPath");
+        report("k0s.sha256", "requires k0s.downloadUrl or k0s.localPath");
     }
     if (typeof downloadUrl === "string" && /^http:/i.test(downloadUrl) && sha256 === undefined) {
-        report("k0s.downloadUrl", "needs k0s.sha256, because http:// proves nothing about what arrives");
+        report("k0s.downloadUrl", "needs k0s.sha256, because http:// downloads can be tampered with");
     }
 }
 
 /** A backup holds the keys of the cluster: unencrypted only where that is said (safety.md 23). */
 function backupPlace({ skip, directory, passphrase, unencrypted }: Bag, report: Report): void {
     if (directory === undefined) {
-        if (passphrase !== undefined) report("backup.passphrase", "is given without backup.directory");
-        if (unencrypted === true) report("backup.unencrypted", "is given without backup.directory");
+        if (passphrase !== undefined) report("backup.passphrase", "requires backup.directory");
+        if (unencrypted === true) report("backup.unencrypted", "requires backup.directory");
         return;
     }
-    if (skip === true) report("backup.directory", "is given although backup.skip is true");
+    if (skip === true) report("backup.directory", "cannot be combined with backup.skip: true");
     if (passphrase === undefined && unencrypted === false) {
-        report("backup.directory", "needs backup.passphrase, or backup.unencrypted: true to leave the keys readable");
+        report(
+            "backup.directory",
+            "needs backup.passphrase, or backup.unencrypted: true to store the cluster's private keys unencrypted",
+        );
     }
     if (passphrase !== undefined && unencrypted === true) {
         report("backup.unencrypted", "contradicts backup.passphrase");
@@ -193,8 +196,8 @@ function registryLogin({ username, password }: Bag, report: Report): void {
 function directories(inputs: Bag, report: Report): void {
     const { dataDir, kubeletRootDir } = inputs;
     const { installPath } = bagOf(inputs["k0s"]);
-    if (isInside(installPath, dataDir)) report("k0s.installPath", "must not be inside dataDir, which a reset empties");
-    if (isInside(dataDir, kubeletRootDir)) report("kubeletRootDir", "must not hold dataDir");
+    if (isInside(installPath, dataDir)) report("k0s.installPath", "must not be inside dataDir, which a reset erases");
+    if (isInside(dataDir, kubeletRootDir)) report("kubeletRootDir", "must not contain dataDir");
 }
 
 /** Not as long as the path is not known. */
@@ -227,7 +230,7 @@ function differentTaints(inputs: Bag, report: Report): void {
         taints.forEach((taint: unknown, i) => {
             if (typeof taint !== "string" || taint === UNKNOWN) return;
             const identity = taint.replace(/=[^:]*/, "");
-            if (seen.has(identity)) report(`${input}[${i}]`, "has the key and effect of another one");
+            if (seen.has(identity)) report(`${input}[${i}]`, "has the same key and effect as another taint");
             seen.add(identity);
         });
     }

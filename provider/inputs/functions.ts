@@ -96,6 +96,6 @@ function subject(value: string): string | undefined {
 
 function group(value: string): string | undefined {
     return value === ADMINS
-        ? `cannot hold ${ADMINS}, for which no cluster signs: leave out user for the admin's own kubeconfig`
+        ? `must not contain ${ADMINS}, for which Kubernetes issues no certificates: omit user to get the admin kubeconfig`
         : subject(value);
 }

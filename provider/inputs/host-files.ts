@@ -15,12 +15,12 @@ const file = object(
         group: { shape: owner, fallback: "root" },
     },
     {
-        src: "is the field source",
-        data: "is the field content",
-        perm: "is the field mode",
-        user: "is the field owner",
-        dst: "is the key of the file in files",
-        dstDir: "is the first part of the key of the file in files",
+        src: "is not supported here; use source",
+        data: "is not supported here; use content",
+        perm: "is not supported here; use mode",
+        user: "is not supported here; use owner",
+        dst: "is not supported here; use the destination path as the key in files",
+        dstDir: "is not supported here; include the directory in the key in files",
     },
 );
 
@@ -35,7 +35,8 @@ export function filesInPlace(inputs: Bag, report: Report): void {
         const at = `files[${quote(path)}]`;
         const why = filePath(path) ?? whoseIs(path, inputs);
         if (why !== undefined) report(at, why);
-        if (paths.some((other) => path.startsWith(`${other}/`))) report(at, "lies in another one, which is a file");
+        if (paths.some((other) => path.startsWith(`${other}/`)))
+            report(at, "is below another path in files, which is not a directory");
         origin(files[path], at, report);
     }
 }
@@ -45,7 +46,7 @@ function origin(given: unknown, at: string, report: Report): void {
     const { source, content, sha256 } = given;
     if (source === undefined && content === undefined) report(at, "needs source or content");
     if (source !== undefined && content !== undefined) report(at, "cannot have both source and content");
-    if (source === undefined && sha256 !== undefined) report(`${at}.sha256`, "is given without source");
+    if (source === undefined && sha256 !== undefined) report(`${at}.sha256`, "requires source");
 }
 
 /** Directories in the data directory that k0s reads and others fill. */
@@ -53,24 +54,24 @@ const OF_DATA = ["images", "manifests"];
 
 const OWN_PATHS: readonly (readonly [RegExp, string])[] = [
     [/^\/etc\/k0s\/k0s\.yaml$/, "is k0s's configuration: use the input k0sConfig"],
-    [/^\/etc\/k0s\/k0stoken$/, "is the join token, which this package makes"],
-    [/^\/etc\/pulumi-mke\//, "belongs to this package"],
+    [/^\/etc\/k0s\/k0stoken$/, "is the join token, which pulumi-mke creates"],
+    [/^\/etc\/pulumi-mke\//, "is reserved for pulumi-mke"],
     [/^\/etc\/(systemd\/system\/k0s(controller|worker)\.service|init\.d\/k0s(controller|worker))$/, "is k0s's service"],
     [
         /^\/etc\/(systemd\/system\/k0s(controller|worker)\.service\.d\/(env|pulumi-mke)\.conf|conf\.d\/k0s(controller|worker))$/,
         "belongs to k0s's service: use the input environment",
     ],
-    [/^\/(dev|proc|run|sys)\//, "is gone when the machine starts again"],
+    [/^\/(dev|proc|run|sys)\//, "does not survive a reboot"],
 ];
 
 /** Why nothing of the program may lie there; undefined: it may. */
 function whoseIs(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
-    if (path === bagOf(k0s)["installPath"]) return "is the k0s program: use the input k0s";
-    if (typeof kubeletRootDir === "string" && path.startsWith(`${kubeletRootDir}/`)) return "lies in kubeletRootDir";
+    if (path === bagOf(k0s)["installPath"]) return "is the k0s binary: use the input k0s";
+    if (typeof kubeletRootDir === "string" && path.startsWith(`${kubeletRootDir}/`)) return "is inside kubeletRootDir";
     if (typeof dataDir === "string" && path.startsWith(`${dataDir}/`)) {
         const [first = ""] = path.slice(dataDir.length + 1).split("/", 1);
         const isIn = OF_DATA.includes(first) && path !== `${dataDir}/${first}`;
-        return isIn || !OWN_ENTRIES.has(first) ? undefined : `lies in dataDir, where ${first} belongs to k0s`;
+        return isIn || !OWN_ENTRIES.has(first) ? undefined : `is inside dataDir, where ${first} belongs to k0s`;
     }
     return OWN_PATHS.find(([pattern]) => pattern.test(path))?.[1];
 }

@@ -17,7 +17,7 @@ export function k0sConfiguration(config: unknown, report: Report): void {
     if (!isMissing(spec) && spec !== UNKNOWN && !isBag(spec)) report("k0sConfig.spec", "must be an object");
     storage(bagOf(bagOf(spec)["storage"]), report);
     if (!isMissing(bagOf(bagOf(spec)["api"])["address"])) {
-        report("k0sConfig.spec.api.address", "is the input privateAddress");
+        report("k0sConfig.spec.api.address", "is not supported here; use privateAddress");
     }
 }
 
@@ -28,15 +28,18 @@ function storage(given: Bag, report: Report): void {
         report("k0sConfig.spec.storage.type", "must be etcd: other storage has no members to add and remove");
     }
     if (!isMissing(etcd["externalCluster"])) {
-        report("k0sConfig.spec.storage.etcd.externalCluster", "is not supported: its members are not those of k0s");
+        report(
+            "k0sConfig.spec.storage.etcd.externalCluster",
+            "is not supported: k0s does not manage the members of an external etcd",
+        );
     }
     if (!isMissing(bagOf(etcd["extraArgs"])["data-dir"])) {
         const why =
-            "is not supported: k0s looks into <dataDir>/etcd to know whether it has joined. Mount the disk there";
+            "is not supported: k0s checks <dataDir>/etcd to determine whether it has joined. Mount the disk there";
         report("k0sConfig.spec.storage.etcd.extraArgs.data-dir", why);
     }
     if (!isMissing(etcd["peerAddress"])) {
-        report("k0sConfig.spec.storage.etcd.peerAddress", "is the input privateAddress");
+        report("k0sConfig.spec.storage.etcd.peerAddress", "is not supported here; use privateAddress");
     }
 }
 

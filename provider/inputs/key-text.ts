@@ -23,7 +23,7 @@ function whatItIs(text: string): string {
     if (/^(~|\.{0,2}\/|[A-Za-z]:\\)\S*$/.test(text)) {
         return 'it looks like a path; give the content, e.g. fs.readFileSync(path, "utf8")';
     }
-    if (/-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----/.test(text)) return "its end is missing";
+    if (/-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----/.test(text)) return "it is truncated";
     return "it has no line -----BEGIN … PRIVATE KEY-----";
 }
 

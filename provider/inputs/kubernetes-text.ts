@@ -16,7 +16,7 @@ const SYSTEM_DIRECTORIES = new Set(
 
 /** Flags that an input of ours, or the work itself, writes. Values: what to say about it. */
 const OWN_FLAGS: Readonly<Record<string, string>> = {
-    "--token-file": "the token is made and given to k0s by this package",
+    "--token-file": "pulumi-mke creates the join token and passes it to k0s",
     "--config": "use the input k0sConfig",
     "-c": "use the input k0sConfig",
     "--data-dir": "use the input dataDir",
@@ -26,7 +26,7 @@ const OWN_FLAGS: Readonly<Record<string, string>> = {
     "--labels": "use the input labels",
     "--taints": "use the input taints",
     "--force": "an installed service is never overwritten",
-    "--start": "the service is started by this package",
+    "--start": "the service is started by pulumi-mke",
 };
 
 const OWN_KUBELET_FLAGS: Readonly<Record<string, string>> = {
@@ -40,8 +40,8 @@ const OWN_KUBELET_FLAGS: Readonly<Record<string, string>> = {
 const KUBELET_LABELS = new Set(["kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"]);
 
 export function labelKey(key: string): string | undefined {
-    if (KUBELET_LABELS.has(key)) return `holds ${key}, which the kubelet sets itself`;
-    return isQualifiedName(key) ? undefined : `holds ${quote(key)}, which is not a label key ([prefix/]name)`;
+    if (KUBELET_LABELS.has(key)) return `contains ${key}, which the kubelet sets itself`;
+    return isQualifiedName(key) ? undefined : `contains ${quote(key)}, which is not a label key ([prefix/]name)`;
 }
 
 export function labelValue(value: string): string | undefined {
@@ -60,7 +60,7 @@ const EFFECTS = "NoSchedule, PreferNoSchedule or NoExecute";
 /** Names the flag only: a value may be secret. */
 export function installFlag(value: string): string | undefined {
     const flag = /^--?[A-Za-z][A-Za-z0-9-]*(?==|$)/.exec(value)?.[0];
-    if (flag === undefined) return "must be one flag of k0s install in one text: --name or --name=value";
+    if (flag === undefined) return "must be a single k0s install flag: --name or --name=value";
     if (/[\0\r\n]/.test(value)) return `${flag}: must be a single line`;
     const own = OWN_FLAGS[flag];
     if (own !== undefined) return `${flag} cannot be set here: ${own}`;
@@ -71,7 +71,7 @@ export function installFlag(value: string): string | undefined {
 function kubeletFlags(value: string): string | undefined {
     const words = value.slice(value.indexOf("=") + 1).split(/\s+/);
     if (words.some((word) => /(^|=)["']|["']$/.test(word)))
-        return "--kubelet-extra-args: must hold no quotes, which k0s would hand on as a part of the value";
+        return "--kubelet-extra-args: must not contain quotes, which k0s would pass on as part of the value";
     // privateAddress takes both addresses as well; this is how people have them in their files.
     const isFine = (flag: string): boolean =>
         flag === "--node-ip" && isDualStack(/--node-ip=(?<both>\S+)/.exec(value)?.groups?.["both"] ?? "");
@@ -84,7 +84,7 @@ function kubeletFlags(value: string): string | undefined {
 export function directory(value: string): string | undefined {
     const reason = filePath(value);
     if (reason !== undefined) return reason;
-    return SYSTEM_DIRECTORIES.has(value) ? `must not be ${value}: a reset empties this directory` : undefined;
+    return SYSTEM_DIRECTORIES.has(value) ? `must not be ${value}: a reset erases this directory` : undefined;
 }
 
 export function filePath(value: string): string | undefined {

@@ -28,5 +28,5 @@ export function isDualStack(value: string): boolean {
 function reachableAddress(value: string): string | undefined {
     if (isIP(value) === 0) return `must be an IP address, got ${quote(value)}`;
     const isLocal = /^(127\.|0\.0\.0\.0$|::1?$|fe[89ab][0-9a-f]:)/i.test(value);
-    return isLocal ? `must be an address that other machines reach, got ${quote(value)}` : undefined;
+    return isLocal ? `must be an address that other machines can reach, got ${quote(value)}` : undefined;
 }

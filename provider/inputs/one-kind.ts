@@ -3,14 +3,14 @@ import { type Report, type Shape, silent } from "./shape";
 
 /** An input that only workers have. */
 export function none(value: unknown, at: string, report: Report): unknown {
-    report(at, "is an input of workers only");
+    report(at, "applies only to workers");
     return value;
 }
 
 /** One that only controllers have; workers have it with this one value. */
 export function only(expected: string | boolean): Shape {
     return (value, at, report) => {
-        if (value !== expected) report(at, "is an input of controllers only");
+        if (value !== expected) report(at, "applies only to controllers");
         return value;
     };
 }
@@ -19,7 +19,7 @@ export function only(expected: string | boolean): Shape {
 export function onlyDefault(shape: Shape): Shape {
     return (value, at, report) => {
         const complete = shape(value, at, report);
-        if (!isDeepStrictEqual(complete, shape({}, at, silent))) report(at, "is an input of controllers only");
+        if (!isDeepStrictEqual(complete, shape({}, at, silent))) report(at, "applies only to controllers");
         return complete;
     };
 }

@@ -72,10 +72,10 @@ const proxy = object(
 const connection = connectionShape(
     { ...login, proxy: { shape: proxy }, sudoPassword: { shape: text(oneLine) } },
     {
-        host: "is an input of the resource itself; a connection may repeat it, and names no other",
-        address: "is the input host of the resource itself",
+        host: "must be omitted or equal the resource's host",
+        address: "is not supported here; use the resource's host",
         keyPath: NOT_A_PATH,
-        bastion: "is the input proxy",
+        bastion: "is not supported here; use proxy",
     },
 );
 
@@ -122,7 +122,7 @@ const k0s = object(
         },
         installPath: { shape: text(filePath), fallback: "/usr/local/bin/k0s" },
     },
-    { config: "is the input k0sConfig" },
+    { config: "is not supported here; use k0sConfig" },
 );
 
 /** As `mkectl`: a drain that fails does not stop a removal. 300 s is k0sctl's limit. */
@@ -130,20 +130,24 @@ const drain = object({
     enabled: { shape: bool, fallback: true },
     timeout: { shape: seconds, fallback: 300 },
     gracePeriod: {
-        shape: number({ min: -1, integer: true, expected: "whole seconds, or -1 for what the pod says" }),
+        shape: number({ min: -1, integer: true, expected: "whole seconds, or -1 for the pod's own grace period" }),
         fallback: -1,
     },
     onFailure: { shape: oneOf("continue", "fail"), fallback: "continue" },
     concurrency: {
-        shape: number({ min: 1, integer: true, expected: "a whole number from 1" }),
+        shape: number({ min: 1, integer: true, expected: "a whole number of at least 1" }),
         fallback: 1,
     },
 });
 
-const count = number({ min: 1, integer: true, expected: 'a whole number from 1, or a part such as "25%"' });
-const part = pattern(/^([1-9][0-9]?|100)%$/, 'a part from "1%" to "100%"');
+const count = number({
+    min: 1,
+    integer: true,
+    expected: 'a whole number of at least 1, or a percentage such as "25%"',
+});
+const part = pattern(/^([1-9][0-9]?|100)%$/, 'a percentage from "1%" to "100%"');
 const pool = object({
-    name: { shape: text(), required: "is required: all nodes that say it are one pool" },
+    name: { shape: text(), required: "is required: nodes with the same pool name form one pool" },
     maxUnavailable: { shape: numberOrText(count, part), fallback: 1 },
 });
 
@@ -160,7 +164,10 @@ const backup = object({
     unencrypted: { shape: bool, fallback: false },
 });
 
-const lock = object({ adoptStale: { shape: bool, fallback: false } }, { timeout: "is the input timeouts.lock" });
+const lock = object(
+    { adoptStale: { shape: bool, fallback: false } },
+    { timeout: "is not supported here; use timeouts.lock" },
+);
 
 const registry = object({
     username: { shape: text() },
@@ -193,7 +200,7 @@ const timeouts = object(
         hook: { shape: someSeconds, fallback: 300 },
         files: { shape: someSeconds, fallback: 3600 },
     },
-    { drain: "is the input drain.timeout" },
+    { drain: "is not supported here; use drain.timeout" },
 );
 
 /**
@@ -210,7 +217,7 @@ const preflight = object({
     // No fallback, so that states recorded without this input show no diff.
     maxNotReadyWorkers: {
         shape: numberOrText(
-            number({ min: 0, integer: true, expected: 'a whole number from 0, or a percentage such as "5%"' }),
+            number({ min: 0, integer: true, expected: 'a whole number of at least 0, or a percentage such as "5%"' }),
             pattern(/^([1-9]?[0-9]|100)%$/, 'a percentage from "0%" to "100%"'),
         ),
     },
@@ -304,5 +311,5 @@ function numberOrText(asNumber: Shape, asText: Shape): Shape {
 }
 
 function controllerCount(): Shape {
-    return number({ min: 1, integer: true, expected: "a whole number from 1" });
+    return number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 }

@@ -121,7 +121,7 @@ export function map(item: Shape, rule: (key: string) => string | undefined): Sha
 /** Anything a JSON document can hold, as it comes back from one: what state cannot keep would differ from it for ever. */
 export const anything: Shape = (value, at, report) => {
     if (report === silent || !holds(value, isOtherInJson)) return value;
-    if (holds(value, isOddNumber)) report(at, "must hold only numbers that are finite");
+    if (holds(value, isOddNumber)) report(at, "must contain only finite numbers");
     return JSON.parse(JSON.stringify(value)) as unknown;
 };
 

@@ -20,11 +20,13 @@ export function downloadUrl(value: string): string | undefined {
 
 export function command(value: string): string | undefined {
     if (value.trim() === "") return "must not be empty";
-    return value.includes("\0") ? "must not hold a NUL character" : undefined;
+    return value.includes("\0") ? "must not contain a NUL character" : undefined;
 }
 
 export function variableName(name: string): string | undefined {
-    return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) ? undefined : `holds ${quote(name)}, which is no name of a variable`;
+    return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name)
+        ? undefined
+        : `contains ${quote(name)}, which is not a valid variable name`;
 }
 
 export function variableValue(value: string): string | undefined {

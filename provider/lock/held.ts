@@ -152,7 +152,7 @@ export class HeldLease implements HeldLock {
                 }
                 await this.look();
             }
-            throw this.lockError(`its Lease ${this.current.name} is changed by somebody else all the time`);
+            throw this.lockError(`its Lease ${this.current.name} keeps being modified by another client`);
         });
     }
 
@@ -166,7 +166,7 @@ export class HeldLease implements HeldLock {
         }
         this.lost =
             lease === undefined || isFree(lease)
-                ? `its Lease ${name} was released by somebody else`
+                ? `its Lease ${name} was released by another client`
                 : `its Lease ${name} is held by ${lease.holder} now`;
         throw this.lockError(this.lost);
     }
@@ -176,7 +176,7 @@ export class HeldLease implements HeldLock {
         const age = elapsedSince(this.timing.clock, this.renewed);
         if (age <= this.current.durationSeconds * 1000 - this.timing.margin) return;
         throw this.lockError(
-            `its Lease ${this.current.name} was last renewed ${Math.round(age / 1000)} s ago and lives ${this.current.durationSeconds} s`,
+            `its Lease ${this.current.name} was last renewed ${Math.round(age / 1000)} s ago and expires after ${this.current.durationSeconds} s`,
         );
     }
 
@@ -214,7 +214,7 @@ export class HeldLease implements HeldLock {
 
     private tellUnreleased(error: unknown): void {
         this.log.line(
-            `the lock ${this.current.name} could not be given back, and is renewed no more: ${reasonOf(error)}`,
+            `the lock ${this.current.name} could not be released and is no longer renewed: ${reasonOf(error)}`,
             "quiet",
         );
     }
@@ -223,7 +223,7 @@ export class HeldLease implements HeldLock {
         return new LockError({
             stage: STAGE,
             what,
-            advice: "Nothing more was done without the lock. Look at what the other operation does, then run again.",
+            advice: "The operation stopped when it lost the lock. Check for another running operation, then run again.",
         });
     }
 }

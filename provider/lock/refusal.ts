@@ -60,13 +60,13 @@ function contestLost(attempt: Contested, timeoutSeconds: number): LockError {
     return new LockError({
         stage: STAGE,
         what: `${describeContest(attempt)} (${waitedFor(timeoutSeconds)})`,
-        advice: `Find out who does: \`kubectl -n ${LOCK_NAMESPACE} get lease ${attempt.contested} --watch -o yaml\`.`,
+        advice: `Identify that client: \`kubectl -n ${LOCK_NAMESPACE} get lease ${attempt.contested} --watch -o yaml\`.`,
         topic: "lock-held",
     });
 }
 
 function describeContest({ contested }: Contested): string {
-    return `${contested} is held by nobody, and somebody else changes it each time before we can take it`;
+    return `${contested} has no holder, but another client modifies it before every attempt to acquire it`;
 }
 
 function poolFull(attempt: Missing, timeoutSeconds: number): LockError {
@@ -74,14 +74,14 @@ function poolFull(attempt: Missing, timeoutSeconds: number): LockError {
         stage: STAGE,
         what: `${describeMissing(attempt)} (${waitedFor(timeoutSeconds)})`,
         advice:
-            "Bring back what is away, with `pulumi refresh` and `pulumi up` where it is a node of a program; or raise " +
-            "`maxUnavailable` in an `up` of its own.",
+            "Restore the unavailable nodes (`pulumi refresh`, then `pulumi up`, if Pulumi manages them), or raise " +
+            "`maxUnavailable` in a separate `pulumi up`.",
         topic: "lock-held",
     });
 }
 
 function describeMissing({ missing }: Missing): string {
-    return `${counted(missing.length, "node")} of the pool away already, NotReady or cordoned: ${shortList(missing)}`;
+    return `${counted(missing.length, "node")} of the pool already unavailable, NotReady or cordoned: ${shortList(missing)}`;
 }
 
 /** Names holder, age, whether it still lives, and the ways out. */
@@ -97,14 +97,14 @@ export function lockHeld(
         stage: STAGE,
         what: stale ? `${who}; it is stale: ${watched}` : `${who} (${waitedFor(timeoutSeconds)})`,
         advice: stale
-            ? `If that operation has certainly ended, set \`lock.adoptStale: true\` and run again, or ${remove}.`
-            : `Wait for that operation, or raise \`timeouts.lock\`. Only if it has certainly ended: ${remove}.`,
+            ? `If that operation is definitely no longer running, set \`lock.adoptStale: true\` and run again, or ${remove}.`
+            : `Wait for that operation, or raise \`timeouts.lock\`. Only if it is definitely no longer running: ${remove}.`,
         topic: "lock-held",
     });
 }
 
 function waitedFor(timeoutSeconds: number): string {
-    return timeoutSeconds === 0 ? "not waited for" : `gave up after ${timeoutSeconds} s`;
+    return timeoutSeconds === 0 ? "did not wait" : `gave up after ${timeoutSeconds} s`;
 }
 
 function describeHolder(lease: LeaseObject, now: number): string {

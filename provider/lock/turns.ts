@@ -61,7 +61,7 @@ export function annotationsOfTurn(turn: Turn): Record<string, string> {
 
 /** For people: what is waited for. */
 export function nameOfTurn(turn: Turn): string {
-    return "drain" in turn ? "to drain" : `to take a node of pool ${turn.away.pool} away`;
+    return "drain" in turn ? "to drain" : `to disrupt a node of pool ${turn.away.pool}`;
 }
 
 function leaseOfAway(node: string): string {

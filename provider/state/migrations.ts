@@ -47,7 +47,7 @@ export function assertReadable(outs: Bag): void {
         stage: "reading the state",
         host: textOf(outs["host"]),
         what:
-            `it was written by a later version of pulumi-mke (shape ${schemaVersionOf(outs)}, this one knows ` +
+            `it was written by a later version of pulumi-mke (schema version ${schemaVersionOf(outs)}, this version supports ` +
             `${SCHEMA_VERSION})`,
         advice: "Install at least the version of pulumi-mke that was used last.",
     });

@@ -92,8 +92,8 @@ export function addressInPlace(name: string, told: string, own = told): string {
     const isDnsName = isIP(told) === 0 && told.includes(".");
     if (isDnsName || normalAddress(told) === normalAddress(own)) return own;
     throw new ProgramError({
-        what: `the machine of the node ${JSON.stringify(name)} has the address ${own}, where \`hosts\` has ${told}`,
-        advice: 'The strategy "in-place" needs the addresses in `hosts`: the other controllers have to know them before.',
+        what: `the machine of the node ${JSON.stringify(name)} has the address ${own}, but \`hosts\` has ${told}`,
+        advice: 'With the strategy "in-place", list the addresses of the machines in `hosts`: the other controllers need them in advance.',
     });
 }
 
@@ -101,7 +101,7 @@ export function addressInPlace(name: string, told: string, own = told): string {
 function unnoticed(name: string): ProgramError {
     return new ProgramError({
         what: `the node ${JSON.stringify(name)} would not leave before its machine is replaced`,
-        advice: "Let `machine` return what changes with the instance: `triggers: [instance.id]`, or its address as `host`.",
+        advice: "Make `machine` return a value that changes with the instance: `triggers: [instance.id]`, or its address as `host`.",
     });
 }
 

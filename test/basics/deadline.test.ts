@@ -92,11 +92,11 @@ describe("waiting for a state", () => {
         const deadline = Deadline.after(50).heardBy((seen) => told.push(seen));
         const look = looks({ seen: "a learner" }, refused);
         await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 1, maxInterval: 1, look }), {
-            message: "waiting: gave up waiting; last seen: a learner; then a look failed: asking: connection refused",
+            message: "waiting: gave up waiting; last seen: a learner; then a check failed: asking: connection refused",
         });
         assert.deepEqual(
             [...new Set(told)],
-            ["a learner", "a learner; then a look failed: asking: connection refused"],
+            ["a learner", "a learner; then a check failed: asking: connection refused"],
         );
     });
 

@@ -88,7 +88,7 @@ describe("a provider process", () => {
         const wait = { stage: "draining", deadline: Deadline.afterSeconds(60), interval: 1, look };
         await assert.rejects(waitFor(wait), (error: Error) => {
             assert.ok(error instanceof EngineGoneError);
-            assert.match(error.message, /^draining: waited for no longer, because the Pulumi CLI/);
+            assert.match(error.message, /^draining: the wait was cancelled, because the Pulumi CLI/);
             return true;
         });
     });

@@ -107,7 +107,7 @@ describe("the level of the log", () => {
             back();
         }
         assert.deepEqual(lines, [
-            "c2: PULUMI_MKE_LOG is none of quiet, normal, debug, and counts as normal",
+            "c2: PULUMI_MKE_LOG must be one of quiet, normal, debug; using normal",
             "c2: a line",
             "c3: a line",
         ]);

@@ -118,7 +118,7 @@ describe("finding a controller to work through", () => {
         assert.equal(again.helperFacts.address, "10.0.0.2");
         assert.match(
             lines.join("\n"),
-            /not working through 10\.0\.0\.1: it is the node that is worked on, under another/,
+            /skipping controller 10\.0\.0\.1: it is the target of this operation, under another/,
         );
     });
 
@@ -146,14 +146,14 @@ describe("finding a controller to work through", () => {
         const candidates = [1, 2, 3, 4, 5, 6, 7, 8, 9].map(address);
         const { helperFacts } = await connect(machines, { candidates });
         assert.equal(helperFacts.address, "10.0.0.9");
-        const reasons = lines.map((line) => line.replace("not working through 10.0.0.", ""));
+        const reasons = lines.map((line) => line.replace("skipping controller 10.0.0.", ""));
         const expected = [
             /^1: connecting on 10.0.0.1: connection refused$/,
             /^3: it belongs to another cluster: another cluster, not 2f0c1c3e/,
             /^4: its etcd member is still a learner$/,
             /^5: its etcd has no leader$/,
             /^6: its etcd is not in its own member list$/,
-            /^7: its k0s does not answer \(unit active\): no socket$/,
+            /^7: its k0s does not respond \(unit active\): no socket$/,
             /^8: its \/run\/k0s\/k0s.yaml is not YAML$/,
         ];
         assert.equal(reasons.length, expected.length);
@@ -188,10 +188,10 @@ describe("finding a controller to work through", () => {
             const machines = { "10.0.0.1": restored(1), "10.0.0.2": {}, "10.0.0.3": {} };
             await assert.rejects(connect(machines, { pins }), (error: RefusedError) => {
                 assert.ok(error instanceof RefusedError);
-                assert.match(error.message, /serve different etcd clusters, of one CA and one kube-system UID\n/);
+                assert.match(error.message, /serve different etcd clusters with the same CA and kube-system UID\n/);
                 assert.match(error.message, /10\.0\.0\.1 .* etcd def of c1\n/);
                 assert.match(error.message, /10\.0\.0\.2 .* etcd abc of c1, c2, c3\n/);
-                assert.match(error.message, /The right one lists all controllers .*Runbook: .*#second-cluster$/s);
+                assert.match(error.message, /The correct one lists all controllers .*Runbook: .*#second-cluster$/s);
                 return true;
             });
         });
@@ -213,8 +213,8 @@ describe("finding a controller to work through", () => {
         });
         const machines = { "10.0.0.1": blank(1), "10.0.0.2": undefined, "10.0.0.3": {} };
         await connect(machines);
-        assert.deepEqual(details, ["not working through 10.0.0.1: no controller is installed on it"]);
-        assert.deepEqual(lines, ["not working through 10.0.0.2: connecting on 10.0.0.2: connection refused"]);
+        assert.deepEqual(details, ["skipping controller 10.0.0.1: no controller is installed on it"]);
+        assert.deepEqual(lines, ["skipping controller 10.0.0.2: connecting on 10.0.0.2: connection refused"]);
         await connect(machines, { onlyToRead: true });
         assert.deepEqual([details.length, lines.length], [1, 1]);
         const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
@@ -274,7 +274,7 @@ describe("finding a controller to work through", () => {
         const found = await connect(machines, { target: "c1.example.org", targetAddresses });
         assert.equal(found.helperFacts.address, "10.0.0.2");
         assert.deepEqual(lines, [
-            "not working through 10.0.0.1: it is the node that is worked on, under another address",
+            "skipping controller 10.0.0.1: it is the target of this operation, under another address",
         ]);
     });
 
@@ -283,7 +283,7 @@ describe("finding a controller to work through", () => {
         const machines = { "10.0.0.1": { etcd: { members: hangs } }, "10.0.0.2": {}, "10.0.0.3": {} };
         const found = await connect(machines, { othersLimit: 10 });
         assert.equal(found.helperFacts.address, "10.0.0.2");
-        assert.deepEqual(lines, ["not working through 10.0.0.1: no answer in time"]);
+        assert.deepEqual(lines, ["skipping controller 10.0.0.1: no response in time"]);
     });
 
     it("asks one that was too slow once more before a change, where nobody else can be used", async () => {
@@ -303,7 +303,7 @@ describe("finding a controller to work through", () => {
         asked = 0;
         const found = await connect(machines, { candidates });
         assert.equal(found.helperFacts.address, "10.0.0.1");
-        assert.equal(lines.at(-1), "asking once more, with more time: 10.0.0.1");
+        assert.equal(lines.at(-1), "retrying with a longer timeout: 10.0.0.1");
         await assert.rejects(
             connect({ "10.0.0.1": { etcd: { members: () => Promise.reject(slow) } } }, { candidates: [address(1)] }),
             ({ message }: ConnectionError) => message.split("no channel was opened").length === 2,
@@ -326,7 +326,7 @@ describe("finding a controller to work through", () => {
             return true;
         });
         await assert.rejects(connect(machines, { ...more, candidates: [address(2)] }), RefusedError);
-        await assert.rejects(connect(machines, { ...more, candidates: [] }), /no controller is named\nName a running/);
+        await assert.rejects(connect(machines, { ...more, candidates: [] }), /no controller is listed\nName a running/);
     });
 
     const inForce = (storage: unknown): Machine => ({
@@ -335,11 +335,7 @@ describe("finding a controller to work through", () => {
     const answers = controllerFacts(1).status;
     const single = controllerFacts(1, { status: { ...answers, singleNode: true } as HostFacts["status"] });
     const UNSUPPORTED: readonly (readonly [string, Machine, RegExp])[] = [
-        [
-            "kine",
-            inForce({ type: "kine", kine: {} }),
-            /its cluster keeps its objects in kine, which is not supported\n/,
-        ],
+        ["kine", inForce({ type: "kine", kine: {} }), /its cluster stores its data in kine, which is not supported\n/],
         [
             "an external etcd",
             inForce({ type: "etcd", etcd: { externalCluster: { endpoints: [] } } }),
@@ -389,10 +385,7 @@ describe("finding a controller to work through", () => {
         for (const alone of [undefined, address(2)]) {
             await assert.rejects(connect(machines, { ...more, ...defined({ alone }) }), (error: Error) => {
                 assert.ok(error instanceof RefusedError);
-                assert.match(
-                    error.message,
-                    /^finding a controller to work through on 10\.0\.0\.2: .*no cluster behind/,
-                );
+                assert.match(error.message, /^finding a helper controller on 10\.0\.0\.2: .*no cluster behind/);
                 assert.match(
                     error.message,
                     /The first controller must exist: .*k0sctl or mkectl.*first-controller\.md/,
@@ -408,7 +401,7 @@ describe("finding a controller to work through", () => {
         await assert.rejects(connect(machines, { ...more, pins: { clusterId: CLUSTER_ID } }), (error: Error) => {
             assert.match(
                 error.message,
-                /are others by now: name them in `cluster\.controllers`[^]*put it back with them/,
+                /have changed: list the current ones in `cluster\.controllers`[^]*restore it with the new list/,
             );
             return true;
         });

@@ -44,7 +44,7 @@ function hostsIn(text: string): number | undefined {
     } catch (error) {
         assert.ok(error instanceof InputError, String(error));
         for (const line of (error.details.output ?? "").split("\n")) assert.match(line, /^hosts\.yaml:\d+:\d+: ./s);
-        assert.doesNotMatch(error.message, /fault of pulumi-mke/);
+        assert.doesNotMatch(error.message, /bug in pulumi-mke/);
         return undefined;
     }
 }

@@ -40,7 +40,7 @@ describe("check of private keys", () => {
     it("says what was given instead of a key", () => {
         assert.match(reasonFor({ privateKey: PUBLIC_KEY }) ?? "", /public key/);
         assert.match(reasonFor({ privateKey: "~/.ssh/id_ed25519" }) ?? "", /path/);
-        assert.match(reasonFor({ privateKey: openssh().slice(0, 200) }) ?? "", /end is missing/);
+        assert.match(reasonFor({ privateKey: openssh().slice(0, 200) }) ?? "", /is truncated/);
         assert.match(reasonFor({ privateKey: "" }) ?? "", /empty/);
     });
 
@@ -61,7 +61,10 @@ describe("check of the environment", () => {
 
     it("refuses other names, and lines, without a value in its words", () => {
         const secret = "first\nsecond";
-        assert.match(failuresOf({ environment: { "1X": "a" } })["environment"] ?? "", /"1X", which is no name/);
+        assert.match(
+            failuresOf({ environment: { "1X": "a" } })["environment"] ?? "",
+            /"1X", which is not a valid variable name/,
+        );
         const reason = failuresOf({ environment: { TOKEN: secret } })['environment["TOKEN"]'] ?? "";
         assert.match(reason, /single line/);
         assert.doesNotMatch(reason, /first|second/);
@@ -95,16 +98,16 @@ describe("check of files", () => {
 
     for (const [path, reason] of [
         ["etc/app", /absolute path/],
-        ["/usr/local/bin/k0s", /is the k0s program/],
+        ["/usr/local/bin/k0s", /is the k0s binary/],
         ["/etc/k0s/k0s.yaml", /k0sConfig/],
         ["/etc/k0s/k0stoken", /join token/],
-        ["/etc/pulumi-mke/node.json", /belongs to this package/],
+        ["/etc/pulumi-mke/node.json", /is reserved for pulumi-mke/],
         ["/etc/systemd/system/k0sworker.service", /is k0s's service/],
         ["/etc/systemd/system/k0sworker.service.d/env.conf", /environment/],
-        ["/var/lib/k0s/pki/ca.crt", /lies in dataDir, where pki belongs to k0s/],
-        ["/var/lib/k0s/images", /lies in dataDir/],
-        ["/srv/kubelet/config", /lies in kubeletRootDir/],
-        ["/run/app", /gone when the machine starts again/],
+        ["/var/lib/k0s/pki/ca.crt", /is inside dataDir, where pki belongs to k0s/],
+        ["/var/lib/k0s/images", /is inside dataDir/],
+        ["/srv/kubelet/config", /is inside kubeletRootDir/],
+        ["/run/app", /does not survive a reboot/],
     ] as const) {
         it(`refuses ${path}`, () => {
             assert.match(reasonFor(path, { content: "" }, { kubeletRootDir: "/srv/kubelet" }) ?? "", reason);
@@ -114,7 +117,7 @@ describe("check of files", () => {
     it("wants one origin, an octal mode in quotes, and no file in a file", () => {
         assert.match(reasonFor("/a", {}) ?? "", /needs source or content/);
         assert.match(reasonFor("/a", { content: "", source: "/b" }) ?? "", /cannot have both/);
-        assert.match(reasonFor("/a", { content: "", sha256: "a".repeat(64) }) ?? "", /without source/);
+        assert.match(reasonFor("/a", { content: "", sha256: "a".repeat(64) }) ?? "", /requires source/);
         assert.match(reasonFor("/a", { content: "", mode: 0o644 }) ?? "", /must be a string/);
         assert.match(reasonFor("/a", { content: "", mode: "644" }) ?? "", /octal number in quotes/);
         assert.deepEqual(Object.keys(failuresOf({ files: { "/a": { content: "" }, "/a/b": { content: "" } } })), [
@@ -182,11 +185,8 @@ describe("check of values of any kind", () => {
 
     it("refuses numbers that state cannot keep, at any depth", () => {
         for (const odd of [NaN, -Infinity]) {
-            assert.match(failuresOf({ triggers: [{ a: [odd] }] })["triggers[0]"] ?? "", /numbers that are finite/);
-            assert.match(
-                failuresOf({ k0sConfig: { spec: { a: odd } } })['k0sConfig["spec"]'] ?? "",
-                /numbers that are finite/,
-            );
+            assert.match(failuresOf({ triggers: [{ a: [odd] }] })["triggers[0]"] ?? "", /finite numbers/);
+            assert.match(failuresOf({ k0sConfig: { spec: { a: odd } } })['k0sConfig["spec"]'] ?? "", /finite numbers/);
         }
     });
 });

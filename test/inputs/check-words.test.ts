@@ -14,12 +14,12 @@ function reasonsFor(given: Bag, kind: NodeKind = "controller"): Record<string, s
 describe("check of words of other tools", () => {
     const cases: readonly (readonly [given: Bag, property: string, reason: RegExp])[] = [
         [{ connection: { keyPath: "~/.ssh/id" } }, "connection.keyPath", /privateKey takes the key itself/],
-        [{ connection: { bastion: { address: "b" } } }, "connection.bastion", /is the input proxy/],
+        [{ connection: { bastion: { address: "b" } } }, "connection.bastion", /is not supported here; use proxy/],
         [{ keyPath: "~/.ssh/id" }, "keyPath", /privateKey takes the key itself.*in connection/],
         [{ bastion: {} }, "bastion", /connection\.proxy/],
         [{ hooks: { apply: { before: [] } } }, "hooks.apply", /beforeAdd and afterAdd/],
-        [{ files: { "/a": { src: "a" } } }, 'files["/a"].src', /is the field source/],
-        [{ ssh: {} }, "ssh", /is the input connection/],
+        [{ files: { "/a": { src: "a" } } }, 'files["/a"].src', /is not supported here; use source/],
+        [{ ssh: {} }, "ssh", /is not supported here; use connection/],
     ];
     for (const [given, property, reason] of cases) {
         it(`explains ${property}, to workers as well`, () => {
@@ -51,8 +51,11 @@ describe("check of a connection that is shared with @pulumi/command", () => {
     });
 
     it("refuses another host", () => {
-        assert.match(reasonsFor({ connection: { host: "10.0.0.99" } })["connection.host"] ?? "", /names no other/);
+        assert.match(
+            reasonsFor({ connection: { host: "10.0.0.99" } })["connection.host"] ?? "",
+            /equal the resource's host/,
+        );
         const cluster = { controllers: ["10.0.0.11"], connection: { host: "10.0.0.99" } };
-        assert.match(reasonsFor({ cluster })["cluster.connection.host"] ?? "", /names no other/);
+        assert.match(reasonsFor({ cluster })["cluster.connection.host"] ?? "", /equal the resource's host/);
     });
 });

@@ -83,7 +83,7 @@ describe("check", () => {
     const unknownFields: readonly [path: string, given: Bag, says: RegExp][] = [
         ["taint", { taint: [] }, /did you mean taints\?/],
         ["connection.privatekey", { connection: { privatekey: "x" } }, /did you mean privateKey\?/],
-        ["connection.host", { connection: { host: "x" } }, /input of the resource itself/],
+        ["connection.host", { connection: { host: "x" } }, /the resource's host/],
         ["connection.proxy.sudoPassword", { connection: { proxy: { host: "b", sudoPassword: "x" } } }, /bastion/],
         [
             "cluster.controllers[0].connection.usr",
@@ -136,16 +136,16 @@ describe("check", () => {
         [
             "k0s.localPath",
             { k0s: { localPath: "/k0s", downloadUrl: "https://a/k0s" } },
-            /together with k0s\.downloadUrl/,
+            /combined with k0s\.downloadUrl/,
         ],
         ["k0s.downloadUrl", { k0s: { downloadUrl: "ftp://a/k0s" } }, /http/],
         ["k0s.downloadUrl", { k0s: { downloadUrl: "http://a/k0s" } }, /needs k0s\.sha256/],
-        ["k0s.sha256", { k0s: { sha256: "ab".repeat(32) } }, /without k0s\.downloadUrl/],
+        ["k0s.sha256", { k0s: { sha256: "ab".repeat(32) } }, /requires k0s\.downloadUrl/],
         ["k0s.installPath", { k0s: { installPath: "/var/lib/k0s/k0s" } }, /inside dataDir/],
         ["dataDir", { dataDir: "var/k0s" }, /absolute/],
         ["dataDir", { dataDir: "/var/lib" }, /reset empties/],
         ["dataDir", { dataDir: "/srv/../etc" }, /absolute/],
-        ["kubeletRootDir", { dataDir: "/srv/k0s/data", kubeletRootDir: "/srv/k0s" }, /must not hold dataDir/],
+        ["kubeletRootDir", { dataDir: "/srv/k0s/data", kubeletRootDir: "/srv/k0s" }, /must not contain dataDir/],
         ["labels", { labels: { "not ok": "x" } }, /not a label key/],
         ['labels["zone"]', { labels: { zone: "a b" } }, /label value/],
         ['labels["zone"]', { labels: { zone: 5 } }, /must be a string/],
@@ -164,15 +164,15 @@ describe("check", () => {
         ["labels", { role: "controller", labels: { a: "b" } }, /has no Node/],
         ["triggers", { triggers: "now" }, /must be a list/],
         ["host", { host: "10.0.0.256" }, /must be an IP address/],
-        ["privateAddress", { privateAddress: "127.0.0.1" }, /other machines reach/],
+        ["privateAddress", { privateAddress: "127.0.0.1" }, /other machines can reach/],
         ["privateAddress", { privateAddress: "10.0.0.12,10.0.0.13" }, /one of each family/],
         ["privateAddress", { privateAddress: "10.0.0.12,fd00::12,fd00::13" }, /one of each family/],
-        ["privateAddress", { privateAddress: "10.0.0.12,::1" }, /other machines reach/],
-        ["privateAddress", { privateAddress: "fe80::1" }, /other machines reach/],
+        ["privateAddress", { privateAddress: "10.0.0.12,::1" }, /other machines can reach/],
+        ["privateAddress", { privateAddress: "fe80::1" }, /other machines can reach/],
         ["connection.sudoPassword", { connection: { sudoPassword: "a\nb" } }, /single line/],
         ["k0s.downloadUrl", { k0s: { downloadUrl: "https://a/k0s\n" } }, /without spaces and line breaks/],
         ["labels", { labels: { "kubernetes.io/hostname": "x" } }, /kubelet sets itself/],
-        ["taints[1]", { taints: ["a=1:NoSchedule", "a=2:NoSchedule", "a:NoExecute"] }, /key and effect of another/],
+        ["taints[1]", { taints: ["a=1:NoSchedule", "a=2:NoSchedule", "a:NoExecute"] }, /key and effect as another/],
         ["k0sConfig.network", { k0sConfig: { network: {} } }, /belongs in k0sConfig\.spec/],
         ["k0sConfig.kind", { k0sConfig: { kind: "Pod" } }, /must be ClusterConfig, got "Pod"/],
         ["k0sConfig.apiVersion", { k0sConfig: { apiVersion: "v1" } }, /k0s\.k0sproject\.io\/v1beta1/],
@@ -198,7 +198,7 @@ describe("check", () => {
     }
 
     const flags: readonly [flag: string, says: RegExp][] = [
-        ["--token-file=/tmp/t", /made and given to k0s/],
+        ["--token-file=/tmp/t", /creates the join token/],
         ["--config=/etc/k0s.yaml", /k0sConfig/],
         ["-c=/etc/k0s.yaml", /k0sConfig/],
         ["--data-dir=/x", /dataDir/],
@@ -208,14 +208,14 @@ describe("check", () => {
         ["--labels=a=b", /labels/],
         ["--taints=a:NoSchedule", /taints/],
         ["--force", /never overwritten/],
-        ["--start", /started by this package/],
+        ["--start", /started by pulumi-mke/],
         ["--kubelet-extra-args=--v=2 --hostname-override=x", /nodeName/],
         ["--kubelet-extra-args=--node-ip=10.0.0.1", /privateAddress/],
         ["--kubelet-extra-args=--node-ip=10.0.0.1,10.0.0.2", /privateAddress/],
         ["--kubelet-extra-args=--node-ip=10.0.0.1,fd00::1 --node-labels=a=b", /input labels/],
-        ['--kubelet-extra-args="--v=0"', /no quotes/],
-        ["--kubelet-extra-args=--v=0 --x='y'", /no quotes/],
-        ["--kubelet-extra-args=--v=0'", /no quotes/],
+        ['--kubelet-extra-args="--v=0"', /not contain quotes/],
+        ["--kubelet-extra-args=--v=0 --x='y'", /not contain quotes/],
+        ["--kubelet-extra-args=--v=0'", /not contain quotes/],
         ["profile", /--name=value/],
         ["--profile default", /--name=value/],
         ["--profile=a\n--force", /single line/],
@@ -254,7 +254,7 @@ describe("check", () => {
         for (const right of [1, 7, "1%", "25%", "100%"]) assert.equal(reasonFor(right), undefined);
         for (const wrong of [0, 1.5, "0%", "101%", "25"]) assert.match(reasonFor(wrong) ?? "", /"(25|1)%"/);
         assert.deepEqual(Object.keys(failuresOf({ pool: {} }, "worker")), ["pool.name"]);
-        assert.match(failuresOf({ pool: { name: "web" } })["pool"] ?? "", /workers only/);
+        assert.match(failuresOf({ pool: { name: "web" } })["pool"] ?? "", /only to workers/);
     });
 
     it("tells a fault of the login once, although the controllers have the same", () => {

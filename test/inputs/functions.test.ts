@@ -39,7 +39,7 @@ describe("the arguments of functions", () => {
         [{ cluster: CLUSTER, sever: "https://a" }, /sever is not an input; did you mean server\?/],
         [{ cluster: CLUSTER, server: "api.example.com" }, /server must be a URL such as https:/],
         [{ cluster: CLUSTER, groups: ["dev"] }, /groups needs a user/],
-        [{ cluster: CLUSTER, user: "a", groups: ["system:masters"] }, /groups\[0\] cannot hold system:masters/],
+        [{ cluster: CLUSTER, user: "a", groups: ["system:masters"] }, /groups\[0\] must not contain system:masters/],
         [{ cluster: CLUSTER, user: "a", expiresAfter: 0 }, /expiresAfter must be 1 hour or more/],
         [{ cluster: CLUSTER, connection: { privateKey: "~/.ssh/id_ed25519" } }, /connection\.privateKey/],
     ];

@@ -42,7 +42,7 @@ describe(`any input or state (${FUZZ})`, () => {
                     const { inputs, failures } = check(kind, given);
                     for (const { property, reason } of failures) {
                         assert.ok(reason !== "" && reason.length < 300, `${property}: ${reason}`);
-                        assert.doesNotMatch(reason, /fault of pulumi-mke/, property);
+                        assert.doesNotMatch(reason, /bug in pulumi-mke/, property);
                     }
                     if (failures.length === 0) assert.deepEqual(check(kind, inputs), { inputs, failures: [] });
                 }),

@@ -20,7 +20,7 @@ describe("turns to be away from a pool", () => {
         assert.deepEqual(three.map(isHeld), [true, true, false]);
         assert.match(
             scene.lines.join("\n"),
-            /waiting for 2 other operations of this run to take a node of pool web away/,
+            /waiting for 2 other operations of this run to disrupt a node of pool web/,
         );
         await three[0]?.finish();
         await scene.clock.advance(0);
@@ -58,10 +58,10 @@ describe("turns to be away from a pool", () => {
         await scene.clock.advance(31_000);
         assert.match(
             ours.failure?.message ?? "",
-            /2 nodes of the pool away already, NotReady or cordoned: w2, w3 \(gave up after 30 s\)/,
+            /2 nodes of the pool already unavailable, NotReady or cordoned: w2, w3 \(gave up after 30 s\)/,
         );
         const atOnce = await scene.start(scene.away("w1", 1, ["w2"], { timeoutSeconds: 0 }));
-        assert.match(atOnce.failure?.message ?? "", /: w2 \(not waited for\)/);
+        assert.match(atOnce.failure?.message ?? "", /: w2 \(did not wait\)/);
     });
 
     it("are there at once for a node that is away already, and keep others waiting all the same", async () => {

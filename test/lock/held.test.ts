@@ -82,7 +82,7 @@ describe("a lock that is held", () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.leases.failure = apiAway;
         await scene.clock.advance(55_000);
-        await assert.rejects(held?.prove() ?? Promise.resolve(), /last renewed 55 s ago and lives 60 s/);
+        await assert.rejects(held?.prove() ?? Promise.resolve(), /last renewed 55 s ago and expires after 60 s/);
     });
 
     it("is not proven by a process that slept through its life", async () => {

@@ -86,7 +86,7 @@ describe("the lock of a cluster", () => {
             assert.ok(tries <= 5, `${tries} tries at once`);
             await scene.clock.advance(35_000);
             assert.ok(operation.failure instanceof LockError);
-            assert.match(operation.failure.message, /is held by nobody, .* \(gave up after 30 s\)\n.* --watch/);
+            assert.match(operation.failure.message, /has no holder, .* \(gave up after 30 s\)\n.* --watch/);
         });
 
         it("finds its own Lease when the answer to its creation was lost", async () => {
@@ -211,7 +211,7 @@ describe("the lock of a cluster", () => {
             await finishing;
             scene.leases.failure = undefined;
             assert.ok(scene.leases.get(CONTROL_PLANE));
-            assert.match(scene.lines.join("\n"), /could not be given back, and is renewed no more/);
+            assert.match(scene.lines.join("\n"), /could not be released and is no longer renewed/);
             assert.equal(isHeld(await scene.start(scene.controlPlane())), true);
         });
     });

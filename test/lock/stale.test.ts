@@ -63,7 +63,7 @@ describe("a lock whose holder stopped renewing", () => {
     it("of another owner is not waited for longer than we are told to", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: THEIRS, durationSeconds: 900 });
         const atOnce = await scene.start(scene.controlPlane({ timeoutSeconds: 0, adoptStale: true }));
-        assert.match(atOnce.failure?.message ?? "", /not waited for/);
+        assert.match(atOnce.failure?.message ?? "", /did not wait/);
         const patient = await scene.start(scene.controlPlane({ timeoutSeconds: 300 }));
         await scene.clock.advance(301_000);
         assert.match(patient.failure?.message ?? "", /gave up after 300 s.*\n.*`timeouts\.lock`.*\n.*#lock-held/);
@@ -113,7 +113,7 @@ describe("a lock whose holder stopped renewing", () => {
         await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), LockError);
         asleep = false;
         await scene.clock.advance(25_000);
-        await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), /was released by somebody else/);
+        await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), /was released by another client/);
     });
 
     it("may be taken over by another operation of our stack first, which is waited for like any that lives", async () => {

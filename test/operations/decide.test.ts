@@ -140,7 +140,7 @@ describe("what outlasts the patience before a lock", () => {
         assert.ok("outlasted" in before);
         for (const [what, looks] of [
             [open.what, 1],
-            ["its k0s does not answer", 2],
+            ["its k0s does not respond", 2],
         ] as const) {
             const plans = [{ lookAgain: false }, { lookAgain: true, what }];
             const patient = { ...node, inputs: { timeouts: TIMEOUTS } };

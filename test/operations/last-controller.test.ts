@@ -54,7 +54,7 @@ describe("the last controller, whose program still lists one that went before", 
             }),
         );
         await assert.rejects(controller.delete(one.id, one.outs), {
-            message: /Take one that is gone for good out of it/,
+            message: /Remove permanently lost controllers from the list/,
         });
         // The next run's process knows of it by the program alone.
         newRun();

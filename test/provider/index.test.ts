@@ -94,7 +94,7 @@ describe("the entry of the provider", () => {
         const outs = { ...stored(), schemaVersion: SCHEMA_VERSION + 1, __provider: "text" };
         const { result, lines } = await heard(() => controller.read("id", outs));
         assert.deepEqual(result, { id: "id", props: outs });
-        assert.deepEqual(lines, ["n: its state was written by a later version of pulumi-mke, and stays as it is"]);
+        assert.deepEqual(lines, ["n: its state was written by a later version of pulumi-mke and is left unchanged"]);
         await assert.rejects(controller.update("id", outs, checked()), RefusedError);
         await assert.rejects(controller.delete("id", outs), RefusedError);
         assert.deepEqual(calls, []);

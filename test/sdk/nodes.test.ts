@@ -129,7 +129,7 @@ describe("secrets in arguments", () => {
         assert.deepEqual(await known(pulumi.output(given["/b"])), { source, sha256 });
         const missing = { "/a": { source: "/no/such/file" } };
         assert.throws(() => new MkeWorkerNode("w4", { host: "10.0.0.24", cluster, files: missing }), {
-            message: /^reading the program: files\["\/a"\]\.source cannot be read: ENOENT/,
+            message: /^validating the Pulumi program: files\["\/a"\]\.source cannot be read: ENOENT/,
         });
     });
 
@@ -272,7 +272,10 @@ describe("a node that is to be imported", () => {
             assert.throws(
                 () => new node("c2", { host: "10.0.0.12", cluster: CLUSTER }, { import: "c2" }),
                 (error: Error) => {
-                    assert.match(error.message, /"c2" has the option import.*cannot be imported\n.*adopted as it is/);
+                    assert.match(
+                        error.message,
+                        /"c2" has the option import.*cannot be imported\n.*adopted automatically/,
+                    );
                     assert.equal(error.stack, error.message);
                     return pulumi.RunError.isInstance(error) && error instanceof InputError;
                 },

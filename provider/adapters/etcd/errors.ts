@@ -19,7 +19,7 @@ const PASSING = [
 const LASTING = ["not enough started members", "not supported for learner", "member not found", "can only promote"];
 
 const ADVICE_NOT_ENOUGH =
-    "Too few other members run to keep a majority; look at the members with `k0s etcd member-list` and start the stopped ones first.";
+    "Too few other members are running to keep quorum; list the members with `k0s etcd member-list` and start the stopped ones first.";
 
 export interface GrpcFailure {
     readonly code: number | undefined;

@@ -61,6 +61,6 @@ export function commandFor(task: RemoteTask, access: RootAccess, nonce: string):
 function innerCommand(task: RemoteTask): string {
     if (task.kind === "program") return "exec sh -s";
     const { kind, path } = task;
-    if (!isPlainPath(path)) throw new Error(`a path in a command line must be plain: ${path}`);
+    if (!isPlainPath(path)) throw new Error(`a path in a command line must not contain special characters: ${path}`);
     return kind === "send" ? `exec cat ${path}` : `test -f ${path} && exec cat >${path}`;
 }

@@ -49,6 +49,6 @@ export class FileReader {
 
 /** Nothing else of the answer is told: it may be the file. */
 function whyNot(answer: string | undefined): string {
-    if (answer === undefined) return "the host has not answered for it";
-    return /^failed (.+)/.exec(answer)?.[1] ?? "the host's answer is not understood";
+    if (answer === undefined) return "the host returned no result for the file";
+    return /^failed (.+)/.exec(answer)?.[1] ?? "unexpected output from the host";
 }

@@ -12,9 +12,9 @@ export function joinTokenId(token: string): string {
     try {
         kubeconfig = gunzipSync(Buffer.from(token, "base64"), { maxOutputLength: MAX_SIZE }).toString();
     } catch {
-        throw new Error("what k0s printed is not a join token");
+        throw new Error("the output of k0s is not a join token");
     }
     const id = /^\s*token:\s*["']?([a-z0-9]{6})\.[a-z0-9]{16}["']?\s*$/m.exec(kubeconfig)?.[1];
-    if (id === undefined) throw new Error("the join token holds no bootstrap token");
+    if (id === undefined) throw new Error("the join token contains no bootstrap token");
     return id;
 }

@@ -69,11 +69,10 @@ export function otherMachine(stage: string, host: string, answers: string, decid
     return new OtherMachineError({
         stage,
         host,
-        what: `another machine answers there: ${answers}; this operation was decided on ${decided}`,
+        what: `a different machine is at this address: ${answers}; this operation was planned for ${decided}`,
         advice:
-            "Nothing was done on it. The address leads elsewhere than when the operation began (DNS, an elastic or a DHCP " +
-            "address), or somebody else took the machine meanwhile. Find out which machine `host` should name, then run again: " +
-            "everything is looked at afresh.",
+            "That machine was not changed. Either the address was reassigned during the operation (DNS, elastic IP or DHCP), " +
+            "or another client claimed the machine. Check that `host` refers to the intended machine, then run again.",
         topic: "other-machine",
     });
 }
@@ -83,5 +82,5 @@ function nameOf(machineId: string): string {
 }
 
 function markedBy(token: string): string {
-    return token === "" ? "without our marker" : `with the marker of token ${token}`;
+    return token === "" ? "without a pulumi-mke marker" : `with the marker of token ${token}`;
 }

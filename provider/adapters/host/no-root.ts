@@ -16,10 +16,10 @@ export function whyNoRoot({ user, access, exitCode, said }: Refusal): {
 } {
     if (exitCode === INPUT_TAKEN) {
         return {
-            what: `what was sent to the command was read by something that the login of ${user} starts, so it did not run`,
+            what: `the command did not run: a login script of ${user} consumed its standard input`,
             advice:
-                `Look into the start files of ${user}'s shell (.bashrc, .cshrc, config.fish): what waits for input there must do ` +
-                "so only in a terminal, as behind `test -t 0 &&`.",
+                `Check the shell startup files of ${user} (.bashrc, .cshrc, config.fish). Commands that read input must run ` +
+                "only in a terminal, for example after `test -t 0 &&`.",
         };
     }
     if (/password has expired|password change required/i.test(said)) {
@@ -36,24 +36,24 @@ export function whyNoRoot({ user, access, exitCode, said }: Refusal): {
     }
     if (/must have a tty/i.test(said)) {
         return {
-            what: `sudo wants a terminal from ${user}`,
-            advice: `Its sudoers has requiretty: add \`Defaults:${user} !requiretty\` with visudo.`,
+            what: `sudo requires a terminal for ${user}`,
+            advice: `The sudoers file sets requiretty: add \`Defaults:${user} !requiretty\` with visudo.`,
         };
     }
     if (/^sudo: sh: command not found/m.test(said)) {
-        return { what: "sudo finds no sh", advice: "secure_path in its sudoers must hold the directory of sh." };
+        return { what: "sudo cannot find sh", advice: "secure_path in sudoers must include the directory of sh." };
     }
     if (access !== "root" && exitCode === 127) {
         return {
-            what: `${user} finds no sudo`,
-            advice: `Install it on the host, put it into the PATH of ${user}, or log in as root.`,
+            what: `${user} cannot find sudo`,
+            advice: `Install sudo on the host, add it to the PATH of ${user}, or log in as root.`,
         };
     }
-    const free = `Is the login shell of ${user} one that runs commands, and no other command forced (ForceCommand, authorized_keys)?`;
+    const free = `Check that the login shell of ${user} can run commands and that no command is forced (ForceCommand, authorized_keys).`;
     return access === "root"
-        ? { what: `${user} cannot run a shell`, advice: `${free} Is sh in its PATH?` }
+        ? { what: `${user} cannot run a shell`, advice: `${free} Check that sh is in the user's PATH.` }
         : {
               what: `${user} cannot run a shell as root`,
-              advice: `It must be able to become root through sudo. ${free}`,
+              advice: `The user must be able to become root through sudo. ${free}`,
           };
 }

@@ -123,7 +123,7 @@ export class ProbeRecord {
         return new CommandError({
             stage: "probing",
             host: this.address,
-            what: `the answer of the host probe is not understood: ${found}`,
+            what: `unexpected output from the host probe: ${found}`,
             advice: "Please report it, with the operating system of the host.",
         });
     }

@@ -101,9 +101,9 @@ function parseMarker(text: string): HostMarker {
     const marker = JSON.parse(text) as Partial<HostMarker> | null;
     if (marker?.version !== 1) throw new Error("not a marker of version 1");
     for (const field of ["owner", "token", "role", "nodeName", "clusterId", "machineId"] as const) {
-        if (typeof marker[field] !== "string") throw new Error(`no ${field} in it`);
+        if (typeof marker[field] !== "string") throw new Error(`${field} is missing`);
     }
-    if (marker.operation !== undefined && !isOperationRecord(marker.operation)) throw new Error("no operation in it");
+    if (marker.operation !== undefined && !isOperationRecord(marker.operation)) throw new Error("operation is missing");
     if (marker.put !== undefined) checkPut(marker.put);
     if (marker.flags !== undefined) checkTexts("flags", marker.flags);
     if (marker.environment !== undefined) checkTexts("environment", [marker.environment]);
@@ -116,12 +116,12 @@ function checkPut(put: Partial<PutOnHost>): void {
         checkTexts(field, put[field]);
     }
     const relative = [...(put.files ?? []), ...(put.directories ?? [])].find((path) => !path.startsWith("/"));
-    if (relative !== undefined) throw new Error(`${JSON.stringify(relative)} in it is not an absolute path`);
+    if (relative !== undefined) throw new Error(`${JSON.stringify(relative)} is not an absolute path`);
 }
 
 function checkTexts(field: string, list: unknown): void {
     if (!Array.isArray(list) || list.some((item) => typeof item !== "string")) {
-        throw new Error(`no list ${field} in it`);
+        throw new Error(`${field} is not a list`);
     }
 }
 
@@ -176,7 +176,7 @@ function k0sStatus(record: ProbeRecord): K0sStatus {
     const isWhole = ["status-version", "status-data-dir", "status-invocation-id"].every(
         (key) => record.one(key) !== "",
     );
-    if (!isWhole) return { state: "silent", reason: "its answer is not whole" };
+    if (!isWhole) return { state: "silent", reason: "its output is incomplete" };
     return {
         state: "answers",
         role: record.oneOf("status-role", ["controller", "worker"]),
@@ -272,7 +272,7 @@ function marker(record: ProbeRecord): HostMarker | undefined {
             stage: "probing",
             host: record.address,
             what: `cannot read the marker ${MARKER_PATH}: ${messageOf(error)}`,
-            advice: "If no newer pulumi-mke manages this host, look whose node it is, then delete that file there.",
+            advice: "If no newer pulumi-mke manages this host, check which stack owns the node, then delete that file on the host.",
         });
     }
 }

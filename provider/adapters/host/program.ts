@@ -146,7 +146,7 @@ function watchdog(seconds: number): string {
 }
 
 function assignment(key: string, value: string): string {
-    if (!KEY.test(key)) throw new Error(`not a name for a program's value: ${key}`);
+    if (!KEY.test(key)) throw new Error(`invalid script variable name: ${key}`);
     if (value.includes("\0")) throw new Error(`the value of ${key} contains a NUL character`);
     return `${key}='${value.replaceAll("'", "'\\''")}'`;
 }

@@ -132,7 +132,7 @@ export class RootShell {
             throw new CommandError({
                 stage,
                 host: this.host,
-                what: `cannot write ${path}, or it is not there any more`,
+                what: `cannot write ${path}, or it no longer exists`,
                 exitCode: status.code,
                 output: task.stderr.toString(),
             });
@@ -150,7 +150,7 @@ export class RootShell {
             throw new ConnectionError({
                 stage,
                 host: this.host,
-                what: `the content to send ended early: ${content.errored.message}`,
+                what: `the upload source ended early: ${content.errored.message}`,
                 cause: error,
             });
         }
@@ -250,8 +250,8 @@ export class RootShell {
         return new TimeoutError({
             stage,
             host: this.host,
-            what: `the login of ${this.user} did not come to start the command`,
-            advice: `Does a start file of its shell wait for input, or a forced command? \`ssh ${this.user}@${this.host} true\` must end by itself.`,
+            what: `the login of ${this.user} never started the command`,
+            advice: `Check for a shell startup file or forced command that waits for input. \`ssh ${this.user}@${this.host} true\` must exit without input.`,
         });
     }
 
@@ -268,8 +268,8 @@ export class RootShell {
         const ended = signal === undefined ? code : signal;
         const what =
             ended === undefined
-                ? "the connection ended before the command did"
-                : `something on the host ended the command before it was done (${ended})`;
+                ? "the connection closed before the command completed"
+                : `the command was terminated on the host before it completed (${ended})`;
         const advice =
             ended === undefined
                 ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
@@ -278,6 +278,6 @@ export class RootShell {
     }
 
     private tooMuch(stage: string): CommandError {
-        return new CommandError({ stage, host: this.host, what: "the host's answer does not end" });
+        return new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" });
     }
 }

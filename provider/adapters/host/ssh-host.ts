@@ -95,7 +95,13 @@ class SshHost extends SshView implements Host {
         this.requirePlain(path, stage);
         // It may fail before it is read; the reading will tell.
         content.on("error", () => undefined);
-        const begin = await this.change("upload-begin", { FILE: path }, stage, "cannot write there", deadline);
+        const begin = await this.change(
+            "upload-begin",
+            { FILE: path },
+            stage,
+            "cannot write to the destination",
+            deadline,
+        );
         const temporary = begin.toString().trim();
         try {
             this.requirePlain(temporary, stage);
@@ -105,7 +111,13 @@ class SshHost extends SshView implements Host {
                 ...{ TEMPORARY: temporary, FILE: path, SIZE: String(sent.size), SHA256: sent.sha256 },
                 ...{ MODE: octal(mode), OWNER: `${user}:${group}`, NEW: isNew ? "yes" : "" },
             };
-            const written = await this.change("upload-finish", values, stage, "it did not get into place", deadline);
+            const written = await this.change(
+                "upload-finish",
+                values,
+                stage,
+                "cannot move the file into place",
+                deadline,
+            );
             return written.toString().trim();
         } catch (error) {
             // The next upload removes it too, so that a broken connection leaves nothing for good.
@@ -115,7 +127,7 @@ class SshHost extends SshView implements Host {
     }
 
     async downloadExecutable(url: string, path: string, sha256: string | undefined, deadline: Deadline): Promise<void> {
-        if (/[\n\r]/.test(url)) throw new InputError({ stage: "downloading", what: "the address holds a line break" });
+        if (/[\n\r]/.test(url)) throw new InputError({ stage: "downloading", what: "the URL contains a line break" });
         const values = { URL: url, FILE: path, SHA256: sha256?.toLowerCase() ?? "" };
         await this.change("download", values, `downloading ${path}`, "failed", deadline);
     }
@@ -193,7 +205,7 @@ class SshHost extends SshView implements Host {
     /** Of an answer whose first line is an exit code. */
     private exitAndOutput(stage: string, answer: string): { readonly exitCode: number; readonly output: string } {
         const code = /^(\d+)\n/.exec(answer)?.[1];
-        if (code === undefined) throw this.unexpected(stage, "the answer is not understood");
+        if (code === undefined) throw this.unexpected(stage, "unexpected output");
         return { exitCode: Number(code), output: answer.slice(code.length + 1) };
     }
 

@@ -26,7 +26,7 @@ export class SshMaterial implements HostMaterial {
 
     async describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]> {
         if (paths.length === 0) return [];
-        const stage = "looking at files";
+        const stage = "checking files";
         const answer = await this.run("describe-files", { FILES: this.joined(paths) }, stage, "failed", deadline);
         const described = linesOf(answer);
         if (described.length !== paths.length) throw this.unexpected(stage, `${described.length} answers`);
@@ -59,13 +59,13 @@ export class SshMaterial implements HostMaterial {
     async own(files: readonly OwnedPath[], deadline: Deadline): Promise<void> {
         if (files.length === 0) return;
         const owners = files.map(({ path, mode, user, group }) => `${octal(mode)} ${user}:${group} ${path}`);
-        await this.run("own-files", { OWNERS: this.joined(owners) }, "giving files their owners", "failed", deadline);
+        await this.run("own-files", { OWNERS: this.joined(owners) }, "setting file owners", "failed", deadline);
     }
 
     async unknownNames({ users, groups }: Names, deadline: Deadline): Promise<Names> {
         const values = { USER_NAMES: this.joined(named(users)), GROUP_NAMES: this.joined(named(groups)) };
         const answer = linesOf(
-            await this.run("unknown-names", values, "looking for users and groups", "failed", deadline),
+            await this.run("unknown-names", values, "resolving users and groups", "failed", deadline),
         );
         const unknown = (kind: string): string[] =>
             answer.filter((line) => line.startsWith(kind)).map((line) => line.slice(kind.length));
@@ -110,7 +110,7 @@ export class SshMaterial implements HostMaterial {
     private readDescription(stage: string, path: string, line: string): FileFacts {
         if (line === "absent") return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
         const parts = DESCRIPTION.exec(line);
-        if (parts === null) throw this.unexpected(stage, `the answer is not understood: ${line.slice(0, 80)}`);
+        if (parts === null) throw this.unexpected(stage, `unexpected output: ${line.slice(0, 80)}`);
         const [, kind, mode = "0", user = "", group = "", sum, written] = parts;
         return {
             path,

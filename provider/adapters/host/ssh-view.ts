@@ -74,7 +74,7 @@ export abstract class SshView implements HostView {
     async exists(path: string, deadline: Deadline): Promise<boolean> {
         const stage = `looking for ${path}`;
         const answer = (await this.run("exists", { FILE: path }, stage, "failed", deadline)).toString();
-        if (answer !== "yes" && answer !== "no") throw this.unexpected(stage, "the answer is not understood");
+        if (answer !== "yes" && answer !== "no") throw this.unexpected(stage, "unexpected output");
         return answer === "yes";
     }
 
@@ -88,7 +88,7 @@ export abstract class SshView implements HostView {
     }
 
     async k0sVersion(path: string, deadline: Deadline): Promise<string | undefined> {
-        const answer = await this.run("k0s-version", { K0S: path }, "asking for the k0s version", "failed", deadline);
+        const answer = await this.run("k0s-version", { K0S: path }, "reading the k0s version", "failed", deadline);
         return answer.toString().trim() || undefined;
     }
 
@@ -102,12 +102,12 @@ export abstract class SshView implements HostView {
         role: NodeKind,
         deadline: Deadline,
     ): Promise<{ active: string; sub: string; restarts: number } | undefined> {
-        const stage = `looking at ${serviceName(role)}`;
+        const stage = `checking ${serviceName(role)}`;
         const values = { SERVICE: serviceName(role) };
         const answer = (await this.run("service-state", values, stage, "failed", deadline)).toString().trim();
         if (answer === "absent") return undefined;
         const parts = /^(\S+) (\S+) (\d+)$/.exec(answer);
-        if (parts === null) throw this.unexpected(stage, `the answer is not understood: ${answer.slice(0, 80)}`);
+        if (parts === null) throw this.unexpected(stage, `unexpected output: ${answer.slice(0, 80)}`);
         return { active: parts[1] ?? "", sub: parts[2] ?? "", restarts: Number(parts[3]) };
     }
 
@@ -181,7 +181,7 @@ export abstract class SshView implements HostView {
         throw new InputError({
             stage,
             host: this.address,
-            what: `the path ${JSON.stringify(path)} may hold only letters, digits and / . _ + @ % = -`,
+            what: `the path ${JSON.stringify(path)} may contain only letters, digits and / . _ + @ % = -`,
         });
     }
 

@@ -39,7 +39,7 @@ export function notesForJoiner(helperConfig: unknown, own: JoinerAddresses): str
     return [
         ...(dropped.length === 0
             ? []
-            : [`left out of its k0s.yaml, because it belongs to one host alone: ${dropped.join(", ")}`]),
+            : [`host-specific settings were not copied to the node's k0s.yaml: ${dropped.join(", ")}`]),
         ...(isUnlisted
             ? [`keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${own.address}: add it there`]
             : []),

@@ -92,8 +92,8 @@ export class Calls {
     private unreadable(error: unknown): ApiError {
         const isOurs = error instanceof UnreadableError;
         const kind = isOurs ? error.message : error instanceof Error ? error.name : typeof error;
-        const what = `what it answered cannot be read (${kind})`;
-        return new ApiError({ stage: "asking the Kubernetes API", host: this.transport.address, what });
+        const what = `cannot parse the response (${kind})`;
+        return new ApiError({ stage: "calling the Kubernetes API", host: this.transport.address, what });
     }
 }
 
@@ -121,7 +121,7 @@ async function allPages<T>(page: (page: Page) => Promise<List<T>>): Promise<read
         const { items, metadata } = await page({ limit: PAGE_SIZE, ...(next !== undefined && { _continue: next }) });
         found.push(...items);
         const after = (metadata?._continue ?? metadata?.continue) || undefined;
-        if (after !== undefined && after === next) throw new UnreadableError("its list does not go on");
+        if (after !== undefined && after === next) throw new UnreadableError("list pagination does not advance");
         next = after;
     } while (next !== undefined);
     return found;

@@ -4,7 +4,7 @@ import { ApiError } from "../../basics/errors";
 import type { Calls } from "./calls";
 import type { CertificateSubject, ClientCertificate, KubeCertificates } from "./index";
 
-const STAGE = "asking for a client certificate";
+const STAGE = "requesting a client certificate";
 const SIGNER = "kubernetes.io/kube-apiserver-client";
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 
@@ -39,7 +39,7 @@ export class CertificateClient implements KubeCertificates {
     }
 
     private async approve(name: string): Promise<void> {
-        const message = "asked for and approved by pulumi-mke, with the admin's certificate";
+        const message = "requested and approved by pulumi-mke, with the admin's certificate";
         const condition = { type: "Approved", status: "True", reason: "PulumiMke", message };
         const body = { status: { conditions: [condition] } };
         await this.calls.ask(({ certificates, mergePatch }) =>
@@ -53,7 +53,7 @@ export class CertificateClient implements KubeCertificates {
             stage: STAGE,
             host,
             deadline,
-            advice: "kube-controller-manager signs it: does it run on the controllers?",
+            advice: "Check that kube-controller-manager, which signs the certificate, is running on the controllers.",
             look: async () => {
                 const { status } = await this.calls.ask(({ certificates }) =>
                     certificates.readCertificateSigningRequest({ name }),

@@ -107,8 +107,8 @@ class KubeClient implements Kube {
     now(): number {
         const { now, address: host } = this.transport;
         if (now !== undefined) return now;
-        const what = "it has named no time in its answers (`Date`), so that no age can be told";
-        throw new ApiError({ stage: "asking the Kubernetes API", host, what });
+        const what = "cannot determine object ages: the API server sent no `Date` header";
+        throw new ApiError({ stage: "calling the Kubernetes API", host, what });
     }
 
     async nodes(): Promise<readonly NodeObject[]> {

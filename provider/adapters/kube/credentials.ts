@@ -27,7 +27,7 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
     throw new ConnectionError({
         stage: "reading the API credentials",
         host: host.address,
-        what: content === undefined ? `${path} does not exist` : `${path} holds no CA, client certificate and key`,
+        what: content === undefined ? `${path} does not exist` : `${path} lacks the CA, client certificate or key`,
         advice: "k0s writes it when a controller starts: is this host a controller of the cluster?",
         retryable: content === undefined,
     });

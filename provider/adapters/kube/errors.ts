@@ -35,7 +35,7 @@ export function kubeError(
 ): KubeError {
     const { reason, causes } = statusIn(text);
     const details = {
-        stage: "asking the Kubernetes API",
+        stage: "calling the Kubernetes API",
         host,
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
         advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,

@@ -15,7 +15,7 @@ export class Fields {
 
     static of(value: unknown, at = "it"): Fields {
         if (isTree(value)) return new Fields(value, at);
-        throw new UnreadableError(`${at} is no object`);
+        throw new UnreadableError(`${at} is not an object`);
     }
 
     /** Neither missing nor `null`. */
@@ -59,7 +59,7 @@ export class Fields {
     texts(name: string): readonly string[] {
         const items = this.items(name);
         if (items.every(isText)) return items;
-        throw new UnreadableError(`${name} is no list of texts`);
+        throw new UnreadableError(`${name} is not a list of strings`);
     }
 
     /** A list that has to be there, as it came; Go may write an empty one as `null`. */
@@ -72,7 +72,7 @@ export class Fields {
     map(name: string): Readonly<Record<string, string>> {
         const { tree } = this.inner(name);
         if (Object.values(tree).every((value) => typeof value === "string")) return tree as Record<string, string>;
-        throw new UnreadableError(`${name} is no map of texts`);
+        throw new UnreadableError(`${name} is not a map of strings`);
     }
 
     /** The entries of a map of strings, numbers and booleans, with the values as strings. */
@@ -90,7 +90,7 @@ export class Fields {
     private find<T>(name: string, kind: string, is: (value: unknown) => value is T): T | undefined {
         const value = this.valueOf(name);
         if (value === undefined || is(value)) return value;
-        throw new UnreadableError(`${name} is no ${kind}`);
+        throw new UnreadableError(`${name} is not a valid ${kind}`);
     }
 
     private valueOf(name: string): unknown {

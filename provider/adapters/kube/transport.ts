@@ -101,7 +101,7 @@ export class KubeTransport implements Transport {
 
     private async sendNow(request: HttpRequest): Promise<HttpResponse> {
         const abort = new AbortController();
-        const late = (): void => abort.abort(new Error(`no answer within ${this.timeout / 1000} s`));
+        const late = (): void => abort.abort(new Error(`no response within ${this.timeout / 1000} s`));
         const timer = setTimeout(late, this.timeout);
         try {
             return await this.exchange(request, abort.signal);
@@ -151,7 +151,7 @@ export class KubeTransport implements Transport {
         if (cause instanceof MkeError) return cause;
         const reason = messageOf(cause);
         return new ConnectionError({
-            stage: "asking the Kubernetes API",
+            stage: "calling the Kubernetes API",
             host: this.via.address,
             what: `${method} ${path.split("?")[0]} at ${withPort(this.server)}: ${reason}`,
             advice: adviceOnDates(reason),

@@ -45,7 +45,7 @@ export class Spool {
 
     /** Nobody reads it any more. */
     async close(): Promise<void> {
-        this.end ??= { error: new Error("nobody wants it any more") };
+        this.end ??= { error: new Error("the transfer was cancelled") };
         await this.file.close();
     }
 
@@ -77,8 +77,8 @@ export class Spool {
 function noPlace(cause: unknown, stage: string): LocalFileError {
     return new LocalFileError({
         stage,
-        what: `cannot keep it in ${tmpdir()} on this machine: ${messageOf(cause)}`,
-        advice: "Make room there, or name another directory in TMPDIR.",
+        what: `cannot write a temporary file in ${tmpdir()} on this machine: ${messageOf(cause)}`,
+        advice: "Free up space there, or set TMPDIR to another directory.",
         cause,
     });
 }

@@ -32,7 +32,7 @@ export async function extractFile(archive: Readable, name: string, into: Writabl
     const ended = new Promise<void>((resolve, reject) => {
         parser.once("end", resolve);
         parser.once("error", reject);
-        into.once("close", () => reject(new Error("nobody reads it any more")));
+        into.once("close", () => reject(new Error("the reader was closed")));
     });
     ended.catch(() => undefined);
     for await (const chunk of archive) {

@@ -95,7 +95,7 @@ export class Registry {
             const { location } = response.headers;
             if (!isRedirect(response.statusCode) || location === undefined) return response;
             response.resume();
-            if (!URL.canParse(location, at.href)) throw this.failure(url, "it redirects to what is no address");
+            if (!URL.canParse(location, at.href)) throw this.failure(url, "it redirects to an invalid URL");
             at = new URL(location, at);
             if (hops === MAX_REDIRECTS) throw this.failure(url, "it redirects too often");
             if (at.protocol !== "https:") throw this.failure(url, "it redirects to an address without TLS");
@@ -116,9 +116,9 @@ export class Registry {
             const response = await this.send(server, headers, deadline);
             if (response.statusCode !== 200) throw await this.refused(response, server);
             const token = bearerToken(this.parsed(await this.readAll(response, server), server));
-            if (token === undefined) throw this.failure(server, "the answer holds no token");
+            if (token === undefined) throw this.failure(server, "the response contains no token");
             this.authorization = `Bearer ${token}`;
-        } else throw this.failure(url, "it asks for a login of a kind that is not known");
+        } else throw this.failure(url, "it requires an unsupported authentication scheme");
     }
 
     private send(url: URL, headers: Readonly<Record<string, string>>, deadline: Deadline): Promise<IncomingMessage> {
@@ -143,7 +143,7 @@ export class Registry {
             for await (const chunk of response) {
                 chunks.push(chunk as Buffer);
                 size += (chunk as Buffer).length;
-                if (size > MAX_DOCUMENT) throw this.failure(url, "the answer is too long");
+                if (size > MAX_DOCUMENT) throw this.failure(url, "the response is too large");
             }
         } catch (error) {
             throw error instanceof MkeError ? error : this.unreachable(url, error);
@@ -155,7 +155,7 @@ export class Registry {
         try {
             return JSON.parse(body.toString("utf8")) as unknown;
         } catch {
-            throw this.failure(url, "the answer is not JSON");
+            throw this.failure(url, "the response is not JSON");
         }
     }
 
@@ -167,7 +167,7 @@ export class Registry {
     }
 
     private needsLogin(url: URL): ApiError {
-        return this.failure(url, "it wants a login, and none was given", UNAUTHORIZED);
+        return this.failure(url, "it requires credentials, and none are configured", UNAUTHORIZED);
     }
 
     private failure(url: URL, what: string, code?: number): ApiError {
@@ -188,7 +188,7 @@ export class Registry {
             host: url.host,
             what: `GET ${url.pathname}: ${messageOf(cause)}`,
             retryable: !isTrust,
-            advice: isTrust ? "Give the registry's authority as `registry.caCertificate`." : undefined,
+            advice: isTrust ? "Set `registry.caCertificate` to the registry's CA certificate." : undefined,
             cause,
         });
     }

@@ -61,7 +61,7 @@ function choosePlatform(manifests: readonly Tree[], arch: string): string {
     const digest = text(manifests.find((one) => platformOf(one) === `linux/${arch}`)?.["digest"]);
     if (digest !== undefined && SHA256.test(digest)) return digest;
     const offered = manifests.map(platformOf);
-    throw unusable(`it has nothing for linux/${arch}, only ${offered.join(", ") || "nothing at all"}`);
+    throw unusable(`it has no manifest for linux/${arch}; available: ${offered.join(", ") || "none"}`);
 }
 
 /** The layer titled `k0s`, else the only one there is. */
@@ -71,13 +71,15 @@ function chooseLayer(layers: readonly Tree[]): K0sLayer {
     );
     const [layer, ...others] = titled.length > 0 ? titled : layers;
     if (layer === undefined || others.length > 0) {
-        throw unusable(`none of its ${layers.length} layers is titled ${PROGRAM}, and it is not a single one`);
+        throw unusable(`none of its ${layers.length} layers is titled ${PROGRAM}`);
     }
     const { size } = layer;
     const [digest = "", mediaType = ""] = [text(layer["digest"]), text(layer["mediaType"])];
-    if (!SHA256.test(digest)) throw unusable(`its layer has the digest ${JSON.stringify(digest)}, which is no sha256`);
-    if (mediaType.includes("zstd")) throw unusable(`its layer is a ${mediaType}; gzip and plain files are understood`);
-    if (!Number.isSafeInteger(size)) throw unusable("its layer does not say its size");
+    if (!SHA256.test(digest))
+        throw unusable(`its layer has the digest ${JSON.stringify(digest)}, which is not a sha256 digest`);
+    if (mediaType.includes("zstd"))
+        throw unusable(`its layer is a ${mediaType}; only gzip and plain files are supported`);
+    if (!Number.isSafeInteger(size)) throw unusable("its layer does not specify its size");
     return { digest, size: size as number, form: /\btar[+.]gzip\b/.test(mediaType) ? "tar" : "file" };
 }
 
@@ -117,7 +119,7 @@ async function unpack(blob: Readable, digest: string, content: PassThrough): Pro
         throw unusable(`its layer cannot be read as a tar archive: ${messageOf(error)}`);
     });
     if (archive.digest !== digest) throw unusable(`its layer should be ${digest}, but ${archive.digest} arrived`);
-    if (!archive.found) throw unusable(`its layer holds no file named ${PROGRAM}`);
+    if (!archive.found) throw unusable(`its layer contains no file named ${PROGRAM}`);
 }
 
 const STAGE = "reading the k0s artifact";
@@ -127,7 +129,7 @@ function unusable(why: string): RefusedError {
         stage: STAGE,
         what: why,
         advice:
-            "`k0s.ociArtifact` must be the program as a file (layer titled k0s, or the only one) or a tar archive with a file " +
+            "`k0s.ociArtifact` must contain the k0s binary as a file (layer titled k0s, or the only one) or a tar archive with a file " +
             "named k0s, for linux on the host's architecture.",
     });
 }

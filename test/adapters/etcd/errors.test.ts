@@ -58,7 +58,7 @@ describe("errors of etcd", () => {
         assert.match(
             failed("9 FAILED_PRECONDITION: etcdserver: re-configuration failed due to not enough started members")
                 .message,
-            /^asking etcd on 10.0.0.1: removing member 2a: etcdserver: re-configuration.*\nToo few other members run/,
+            /^asking etcd on 10.0.0.1: removing member 2a: etcdserver: re-configuration.*\nToo few other members are running/,
         );
     });
 });

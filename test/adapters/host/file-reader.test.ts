@@ -45,8 +45,8 @@ describe("the files of a host", () => {
             "CommandError: reading /dir on c1: /dir is not a regular file",
             "hello",
             "CommandError: reading /grown on c1: its size changed while it was read",
-            "CommandError: reading /sizeless on c1: the host's answer is not understood",
-            "CommandError: reading /unanswered on c1: the host has not answered for it",
+            "CommandError: reading /sizeless on c1: unexpected output from the host",
+            "CommandError: reading /unanswered on c1: the host returned no result for the file",
         ]);
     });
 });

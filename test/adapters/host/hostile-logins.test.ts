@@ -65,16 +65,20 @@ describeOverSshd("a login over a real sshd", (scene) => {
         });
     }
 
-    const reading = /was read by something that the login of \S+ starts[^]*\.bashrc/;
+    const reading = /a login script of \S+ consumed its standard input[^]*\.bashrc/;
     const failing: readonly [string, TestUserOptions, RegExp][] = [
         ["a profile that reads a line", { ...BASH, profile: { ".bashrc": "read line\n" } }, reading],
         // The rest of the program would be run as root, from the middle of a line.
         ["a profile that reads a part", { ...BASH, profile: { ".bashrc": "head -c 3000 >/dev/null\n" } }, reading],
         ["a profile that reads all", { ...BASH, profile: { ".bashrc": "cat >/dev/null\n" } }, reading],
         ["no shell", { ...BASH, shell: "/usr/sbin/nologin" }, /cannot run a shell[^]*not available[^]*login shell/],
-        ["no sudo", { ...BASH, profile: { ".bashrc": "PATH=/nowhere\n" } }, /finds no sudo[^]*Install it/],
-        ["requiretty", { ...BASH, defaults: "requiretty" }, /sudo wants a terminal[^]*Defaults:\S+ !requiretty/],
-        ["a secure_path without sh", { ...BASH, defaults: "secure_path=/nowhere" }, /sudo finds no sh[^]*secure_path/],
+        ["no sudo", { ...BASH, profile: { ".bashrc": "PATH=/nowhere\n" } }, /cannot find sudo[^]*Install sudo/],
+        ["requiretty", { ...BASH, defaults: "requiretty" }, /sudo requires a terminal[^]*Defaults:\S+ !requiretty/],
+        [
+            "a secure_path without sh",
+            { ...BASH, defaults: "secure_path=/nowhere" },
+            /sudo cannot find sh[^]*secure_path/,
+        ],
         [
             "a sudo that wants a password, in German",
             { ...BASH, sudo: "password", profile: { ".bashrc": GERMAN } },
@@ -104,7 +108,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         const as = { user: name, sudoPassword: password };
         await openHost(HOST, scene.sshd.connection(as)).hostKeyFingerprint(soon());
         // A machine may be too slow to open a channel in the time that it has.
-        for (let limit = 1000, said = ""; !/did not come to start the command/.test(said); limit *= 2) {
+        for (let limit = 1000, said = ""; !/never started the command/.test(said); limit *= 2) {
             const error = await write(as, Deadline.after(limit)).catch((reason: unknown) => reason);
             assert.ok(error instanceof TimeoutError);
             said = error.message;
@@ -116,7 +120,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
         await assert.rejects(host.runCommand("kill -KILL $$", soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
-            assert.match(error.message, /something on the host ended the command before it was done \(SIGKILL\)/);
+            assert.match(error.message, /the command was terminated on the host before it completed \(SIGKILL\)/);
             return true;
         });
     });

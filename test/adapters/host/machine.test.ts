@@ -141,7 +141,7 @@ describe("the guard of an operation", () => {
             guard.check({ exitCode: 86, stdout: Buffer.from(line), stderr: "" }, "stopping k0s", "10.0.0.1");
         assert.throws(
             found("another-machine\tm2\t\n"),
-            /^OtherMachineError: stopping k0s on 10\.0\.0\.1: another machine answers there: machine m2; this operation was decided on machine m1\nNothing was done on it\. [^]*#other-machine$/,
+            /^OtherMachineError: stopping k0s on 10\.0\.0\.1: a different machine is at this address: machine m2; this operation was planned for machine m1\nThat machine was not changed\. [^]*#other-machine$/,
         );
         assert.throws(
             found("another-machine\tm1\tt2\n"),
@@ -149,7 +149,7 @@ describe("the guard of an operation", () => {
         );
         assert.throws(
             found("another-machine\tm1\t\n"),
-            /a machine without our marker; .* one with the marker of token t1/,
+            /a machine without a pulumi-mke marker; .* one with the marker of token t1/,
         );
         assert.doesNotThrow(found("the program's own 86"));
     });

@@ -24,7 +24,7 @@ describe("the format of remote programs", () => {
     });
 
     it("refuses names that a shell would not take and values that it cannot hold", () => {
-        assert.throws(() => encodeProgram("exists", { "a b": "" }, ""), /not a name/);
+        assert.throws(() => encodeProgram("exists", { "a b": "" }, ""), /invalid script variable name/);
         assert.throws(() => encodeProgram("exists", { A: "x\0y" }, ""), /NUL/);
     });
 
@@ -96,7 +96,7 @@ describe("the command lines", () => {
 
     it("refuse a path that a shell could take for more", () => {
         for (const path of ["relative", "/a b", "/a;b", "/a'b", "/$x", "/a>b"]) {
-            assert.throws(() => commandFor({ kind: "send", path }, "root", "1"), /must be plain/);
+            assert.throws(() => commandFor({ kind: "send", path }, "root", "1"), /must not contain special characters/);
         }
     });
 });

@@ -127,7 +127,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         const { size, mtimeMs, mode } = statSync(path);
         assert.deepEqual([written, mode & 0o7777], [`${size} ${Math.floor(mtimeMs / 1000)}`, 0o640]);
         assert.deepEqual(seen, ["100 % of 0.0 MiB sent"]);
-        await assert.rejects(put("two", true), /is there by now, and is not ours/);
+        await assert.rejects(put("two", true), /was created by another process during the upload/);
         assert.equal(readFileSync(path, "utf8"), "one");
         await put("", false);
         assert.deepEqual([readFileSync(path, "utf8"), readdirSync(scene.directory)], ["", ["key"]]);

@@ -143,7 +143,7 @@ describe("the k0s.yaml of a joining controller", () => {
     it("has notes on what was left out, by name, and on a keepalived that others do not know", () => {
         const notes = notesForJoiner(HELPER, { address: "10.0.0.9" });
         assert.deepEqual(notes, [
-            "left out of its k0s.yaml, because it belongs to one host alone: spec.api.extraArgs.advertise-address, " +
+            "host-specific settings were not copied to the node's k0s.yaml: spec.api.extraArgs.advertise-address, " +
                 "spec.storage.etcd.extraArgs.name, spec.storage.etcd.extraArgs.listen-metrics-urls, " +
                 "spec.storage.etcd.extraArgs.initial-advertise-peer-urls, " +
                 "spec.storage.etcd.rawArgs.listen-client-http-urls",

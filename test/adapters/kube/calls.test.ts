@@ -74,7 +74,7 @@ describe("calls of the Kubernetes API", () => {
         for (const answer of [{ text: "s3cret" }, { contentType: "application/s3cret", text: "{}" }]) {
             const error = await failureOf(secretOf(answer));
             assert.ok(error instanceof ApiError);
-            assert.match(error.message, /on c1: what it answered cannot be read \(\w+\)$/);
+            assert.match(error.message, /on c1: cannot parse the response \(\w+\)$/);
             assert.doesNotMatch(inspect(error), /s3cret/);
         }
     });
@@ -83,7 +83,10 @@ describe("calls of the Kubernetes API", () => {
         const text = JSON.stringify({ message: "not now", data: { password: "s3cret" } });
         const error = await failureOf(secretOf({ status: 503, text }));
         assert.ok(error instanceof ApiError && error.retryable);
-        assert.equal(error.message, "asking the Kubernetes API on c1: GET /api/v1/namespaces/n/secrets/s: 503 not now");
+        assert.equal(
+            error.message,
+            "calling the Kubernetes API on c1: GET /api/v1/namespaces/n/secrets/s: 503 not now",
+        );
         assert.doesNotMatch(inspect(error), /s3cret/);
     });
 

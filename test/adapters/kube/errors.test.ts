@@ -29,7 +29,7 @@ describe("errors of the Kubernetes API", () => {
         const text = JSON.stringify({ kind: "Status", message: "etcdserver: leader changed" });
         assert.equal(
             kubeError("10.0.0.1", request, { status: 500, text }).message,
-            "asking the Kubernetes API on 10.0.0.1: GET /api/v1/nodes: 500 etcdserver: leader changed",
+            "calling the Kubernetes API on 10.0.0.1: GET /api/v1/nodes: 500 etcdserver: leader changed",
         );
     });
 

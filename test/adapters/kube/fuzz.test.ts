@@ -83,7 +83,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
     it("is no list without an end", async () => {
         const json = { metadata: { continue: "again" }, items: [] };
         const calls = new Calls(fakeTransport(() => ({ json })));
-        await assert.rejects(calls.listAt("/api/v1/nodes", parseNode), /its list does not go on/);
+        await assert.rejects(calls.listAt("/api/v1/nodes", parseNode), /list pagination does not advance/);
     });
 
     it("is an error, or an MkeConfig whose list of hosts is not taken for missing", async () => {

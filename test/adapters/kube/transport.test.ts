@@ -94,7 +94,7 @@ describe("the connection to an API server", () => {
         const kube = open(portOf(server));
         assert.throws(() => kube.now(), ApiError);
         await kube.clusterId();
-        assert.throws(() => kube.now(), /no time in its answers/);
+        assert.throws(() => kube.now(), /sent no `Date` header/);
         const named = Date.parse("2031-02-03T04:05:06Z");
         date = new Date(named).toUTCString();
         const asked = performance.now();
@@ -138,7 +138,7 @@ describe("the connection to an API server", () => {
     });
 
     it("gives up on a server that says nothing", async () => {
-        await assert.rejects(open(portOf(silent), credentials, 50).clusterId(), /no answer within 0.05 s/);
+        await assert.rejects(open(portOf(silent), credentials, 50).clusterId(), /no response within 0.05 s/);
     });
 
     it("hands through why the host could not connect", async () => {

@@ -96,7 +96,7 @@ for (const [what, start, parts] of kinds) {
 
             it("says what it has where there is nothing for that architecture", async () => {
                 const tag = await push("arm", index({ arm64: artifact({ content: OTHER }) }));
-                await fails(tag, RefusedError, /nothing for linux\/amd64, only linux\/arm64/);
+                await fails(tag, RefusedError, /no manifest for linux\/amd64; available: linux\/arm64/);
             });
 
             it("says that a tag is not there", async () => {

@@ -92,17 +92,17 @@ describe("a private key that cannot be used", () => {
         [
             "PuTTY's that is encrypted",
             { privateKey: PUTTY(2, "ssh-rsa", "aes256-cbc") },
-            /^is encrypted: give privateKeyPassword/,
+            /^is encrypted: set privateKeyPassword/,
         ],
         [
             "one with \\n in place of line breaks",
             { privateKey: openssh.replaceAll("\n", "\\n") },
-            /^has \\n written out .*replace/,
+            /^contains literal \\n .*replace/,
         ],
         [
             "one with \\r\\n in place of them",
             { privateKey: openssh.replaceAll("\n", "\\r\\n") },
-            /^has \\n written out/,
+            /^contains literal \\n/,
         ],
         ["one that is indented", { privateKey: openssh.replaceAll("\n", "\n    ") }, /^has indented lines/],
         [

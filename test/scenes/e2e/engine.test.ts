@@ -164,7 +164,7 @@ if (pulumi === undefined) {
             const alone = { controllers: [{ host: "10.77.0.13", connection: sim.connectionArgs("w1") }] };
             await assert.rejects(
                 engine.up(program([], ["w1"], { cluster: alone })),
-                /The first controller must exist: make it with k0sctl or mkectl/,
+                /The first controller must exist: create it with k0sctl or mkectl/,
             );
         });
     });

@@ -26,7 +26,7 @@ describeEngine("the program of docs/functions.md", (start) => {
 
         sim.renameUser("somebody-else");
         assert.deepEqual(await engine.preview(program), { create: 3 });
-        assert.match(engine.output.join(""), /warning: getKubeconfig: the answer is not known in this preview/);
+        assert.match(engine.output.join(""), /warning: getKubeconfig: the result is unknown in this preview/);
         sim.renameUser("root");
 
         await engine.up(program);

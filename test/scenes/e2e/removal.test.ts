@@ -114,7 +114,7 @@ describeEngine("a controller's own list of controllers", (start) => {
         const began = sim.events.length;
         await assert.rejects(engine.up(controllers(scene, [])), (error: Error) => {
             assert.match(error.message, /none of the controllers can be used/);
-            assert.match(error.message, /10\.77\.0\.13: it is the node that is worked on/);
+            assert.match(error.message, /10\.77\.0\.13: it is the target of this operation/);
             assert.match(error.message, /Name a running controller of this cluster in `cluster\.controllers`/);
             return true;
         });

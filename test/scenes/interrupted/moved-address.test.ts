@@ -39,13 +39,13 @@ describe("an address that leads to another machine while an operation runs", fun
             whose: "a worker made from the same image, with its host key",
             make: makeForeignWorker,
             like: (other, node) => (other.hostKey = node.hostKey),
-            error: /another machine answers there: machine \w+; this operation was decided on machine \w+/,
+            error: /a different machine is at this address: machine \w+; this operation was decided on machine \w+/,
         },
         {
             whose: "a copy that has host key and machine id",
             make: makeForeignWorker,
             like: (other, node) => Object.assign(other, { hostKey: node.hostKey, machineId: node.machineId }),
-            error: /another machine answers there: a machine without our marker; .* the marker of token /,
+            error: /a different machine is at this address: a machine without a pulumi-mke marker; .* the marker of token /,
         },
     ];
     for (const { whose, make, like, error } of others) {

@@ -86,7 +86,7 @@ describe("a control plane", () => {
         for (const told of ["a", "10.0.1.2"]) {
             assert.throws(() => addressInPlace("c-a", told, "10.0.1.1"), {
                 message: new RegExp(
-                    `"c-a" has the address 10.0.1.1, where \`hosts\` has ${told}\n.*"in-place" needs the addresses`,
+                    `"c-a" has the address 10.0.1.1, but \`hosts\` has ${told}\n.*"in-place", list the addresses`,
                 ),
             });
         }

@@ -113,7 +113,7 @@ describe("k0s from a registry", () => {
 
     it("is not read with the login of another registry", async () => {
         const made = world({ caCertificate: server.ca }, "v1", onMke, mkeObjects("registry.example.com/mke"));
-        await assert.rejects(verifySource(made.operation), /it wants a login, and none was given/);
+        await assert.rejects(verifySource(made.operation), /it requires credentials, and none are configured/);
         assert.deepEqual(only(made.calls, "mke dockerConfig"), []);
     });
 
@@ -137,7 +137,7 @@ describe("k0s from a registry", () => {
         const arm = world(given(), "v1", { hostFacts: blankHost("c3", { arch: "arm64" }) });
         await assert.rejects(
             verifySource(arm.operation),
-            (error: Error) => error instanceof RefusedError && /nothing for linux\/arm64/.test(error.message),
+            (error: Error) => error instanceof RefusedError && /no manifest for linux\/arm64/.test(error.message),
         );
     });
 

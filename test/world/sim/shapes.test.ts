@@ -55,10 +55,10 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
                 unicastPeers: ["10.0.0.13", "10.0.0.11"],
             }),
     },
-    "19-kine-sqlite": { c1: /its cluster keeps its objects in kine, which is not supported/ },
+    "19-kine-sqlite": { c1: /its cluster stores its data in kine, which is not supported/ },
     "20-external-etcd": { c1: /its cluster uses an external etcd, which is not supported/ },
     "21-single": { c1: /it runs with `--single`, a cluster that nothing can join, which is not supported/ },
-    "22-etcd-tuning": { said: [/left out of its k0s\.yaml.*extraArgs\.name, .*listen-client-urls$/m] },
+    "22-etcd-tuning": { said: [/not copied to the node's k0s\.yaml.*extraArgs\.name, .*listen-client-urls$/m] },
     "23-etcd-own-disk": {
         c2: /data of an earlier etcd member: \/data\/etcd\/member, \/data\/etcd-wal/,
         mend: (scene) => {
@@ -66,7 +66,7 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
             for (const path of ["/data/etcd", "/data/etcd-wal"]) files.removeTree(path);
         },
         said: [
-            /left out of its k0s\.yaml.*etcd\.extraArgs\.data-dir/,
+            /not copied to the node's k0s\.yaml.*etcd\.extraArgs\.data-dir/,
             /\/data\/etcd, \/data\/etcd-wal stays on the host/,
         ],
     },

@@ -16,7 +16,7 @@ const CLEAR = /^[a-z`][^\n]{0,90}?: \S/;
 const CRASH =
     /\b(TypeError|ReferenceError|RangeError|SyntaxError)\b|is not a function|Cannot read prop|undefined|\[object /;
 /** All controllers that a node's state names are gone, by another stack; where others are, only a program can say. */
-export const PUT_BACK = /Where the program no longer has this resource, put it back with them/;
+export const PUT_BACK = /If this resource was deleted from the program, restore it with the new list/;
 /** Simulated seconds: a drain and more; between the provider's last look and what it does then. */
 const CALM = 400;
 const STILL = 15;

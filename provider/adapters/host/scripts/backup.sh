@@ -41,7 +41,7 @@ take_configuration() {
     config=$(sed -n 's/^ *StartupConfigPath: *//p' /run/k0s/k0s.yaml 2>/dev/null | head -n 1)
     [ -n "$config" ] || return 0
     [ -f "$config" ] ||
-        fail "there is no $config, and \`k0s backup\` needs it; where k0s runs on defaults, \`k0s config create\` prints them"
+        fail "there is no $config, and \`k0s backup\` needs it; if k0s runs on defaults, \`k0s config create\` prints them"
     case $config in
     */k0s.yaml) ;;
     *) cp -p "$config" "$work/tree/k0s.yaml" ;;
@@ -122,7 +122,7 @@ remove_old() {
 }
 
 for program in tar gzip awk; do
-    have "$program" || fail "$program is not on the host"
+    have "$program" || fail "$program is not installed on the host"
 done
 mkdir -p "$DIRECTORY"
 chmod 0700 "$DIRECTORY"

@@ -21,7 +21,7 @@ elif have wget; then
     esac
     wget -q -O "$temporary" "$URL"
 else
-    fail 'neither curl nor wget is on the host'
+    fail 'neither curl nor wget is installed on the host'
 fi
 [ -s "$temporary" ] || fail 'the download is empty'
 if [ -n "$SHA256" ]; then

@@ -44,7 +44,7 @@ sha256_of() {
     elif have openssl; then
         openssl dgst -sha256 -r <"$1" | cut -d ' ' -f 1
     else
-        fail 'neither sha256sum nor openssl is on the host'
+        fail 'neither sha256sum nor openssl is installed on the host'
     fi
 }
 

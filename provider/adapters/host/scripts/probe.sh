@@ -190,11 +190,11 @@ $(limited 20 systemctl show k0scontroller.service k0sworker.service \
         -p LoadState,UnitFileState,ActiveState,SubState,NRestarts,FragmentPath,DropInPaths)
 
 END
-    [ $# = 0 ] || fail 'systemctl does not answer'
+    [ $# = 0 ] || fail 'systemctl does not respond'
 }
 
 systemd_unit() {
-    [ -n "$load" ] || fail 'systemctl does not answer'
+    [ -n "$load" ] || fail 'systemctl does not respond'
     if [ "$load" = not-found ] && [ "$active" = inactive ]; then return 0; fi
     case $state in enabled*) enabled=yes ;; *) enabled=no ;; esac
     # shellcheck disable=SC2086 # a list of paths

@@ -14,7 +14,7 @@ if has_systemd; then
     done <<END
 $(limited 20 systemctl show "$SERVICE.service" -p LoadState,ActiveState,SubState,NRestarts)
 END
-    [ -n "$load" ] || fail 'systemctl does not answer'
+    [ -n "$load" ] || fail 'systemctl does not respond'
     if [ "$load" = not-found ] && [ "$active" = inactive ]; then
         printf 'absent'
     else

@@ -8,12 +8,12 @@ trap 'exit 143' HUP INT TERM
 arrived=$(size_of "$TEMPORARY")
 [ "$arrived" = "$SIZE" ] || fail "$arrived of $SIZE bytes arrived"
 sum=$(sha256_of "$TEMPORARY")
-[ "$sum" = "$SHA256" ] || fail "sha256 of what arrived is $sum, not $SHA256"
+[ "$sum" = "$SHA256" ] || fail "sha256 of the upload is $sum, not $SHA256"
 chown "$OWNER" "$TEMPORARY"
 chmod "$MODE" "$TEMPORARY"
 written=$(stat -c '%s %Y' "$TEMPORARY")
 if [ "$NEW" = yes ]; then
-    if [ -e "$FILE" ] || [ -L "$FILE" ]; then fail "$FILE is there by now, and is not ours"; fi
+    if [ -e "$FILE" ] || [ -L "$FILE" ]; then fail "$FILE was created by another process during the upload"; fi
 fi
 mv -f "$TEMPORARY" "$FILE"
 printf '%s' "$written"

@@ -83,10 +83,11 @@ export const uploadFinish: Program = (host, values) => {
         throw new ProgramFailure(`${content.length} of ${values.get("SIZE")} bytes arrived`);
     }
     if (sumOf(content) !== values.get("SHA256")) {
-        throw new ProgramFailure(`sha256 of what arrived is ${sumOf(content)}, not ${values.get("SHA256")}`);
+        throw new ProgramFailure(`sha256 of the upload is ${sumOf(content)}, not ${values.get("SHA256")}`);
     }
     const path = values.get("FILE");
-    if (values.get("NEW") === "yes" && host.files.exists(path)) throw new ProgramFailure(`${path} is there by now`);
+    if (values.get("NEW") === "yes" && host.files.exists(path))
+        throw new ProgramFailure(`${path} was created by another process during the upload`);
     const [user = "", group = ""] = values.get("OWNER").split(":");
     if ([user, group].some((name) => name !== "0" && !host.users.has(name))) {
         throw new ProgramFailure(`chown: invalid user: '${values.get("OWNER")}'`);

@@ -68,7 +68,7 @@ export const removeMaterial: Program = ({ files }, values) => {
 
 /** No simulated host has the tools; those with SELinux in their facts are for tests of decisions. */
 export const selinuxRules: Program = () => {
-    throw new ProgramFailure("semanage is not on the host: install policycoreutils-python-utils");
+    throw new ProgramFailure("semanage is not installed on the host: install policycoreutils-python-utils");
 };
 
 export const selinuxLabel: Program = () => {
