@@ -11,12 +11,14 @@ import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
+import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
 
 /** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
     action === "start" && [startService, waitForService],
     action === "restart" && [restartForNode, waitForService],
     action !== "adopt" && waitForNode,
+    hasUnfinishedUpgrade(operation) && completeUpgrade,
     // If k0s was not touched, the kubelet still uses the API server that the probe saw.
     step(markAdopted, action === "adopt" ? operation.hostFacts.apiServer : undefined),
     step(registerWithMke, isInterruptedJoin(operation)),

@@ -7,6 +7,7 @@ import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, stagesOf, World } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo } from "../world/support/upgrade";
+import { versionOfProgram } from "../world/sim/model/k0s-program";
 
 const PENDING = [`upgrade pending: k0s ${K0S_VERSION} to ${NEXT_PATCH}`];
 
@@ -61,5 +62,21 @@ describe("upgrading a node", function () {
         assert.deepEqual((await world.create("w1", target)).outs["drift"], PENDING);
         assert.deepEqual(world.sim.hosts.map(runningVersion), [NEXT_PATCH, K0S_VERSION, K0S_VERSION, K0S_VERSION]);
         world.sim.assertInvariants();
+    });
+
+    it("restores the running binary if the upgrade is abandoned between the swap and the restart", async () => {
+        world = await World.start([]);
+        const c1 = world.sim.find("c1");
+        const made = await world.create("c1");
+        c1.failing.set("service", "Failed to connect to bus");
+        await assert.rejects(world.update("c1", made.id, made.outs, upgradeTo(world.sim, NEXT_PATCH)), {
+            topic: "upgrade-failed",
+        });
+        c1.failing.clear();
+        const outs = await world.refresh("c1", made);
+        assert.deepEqual(outs["drift"], ["an upgrade of k0s did not complete"]);
+        await world.update("c1", made.id, outs);
+        assert.equal(versionOfProgram(c1.files.read("/usr/local/bin/k0s")), K0S_VERSION);
+        assert.deepEqual(c1.files.list("/usr/local/bin"), ["k0s"]);
     });
 });

@@ -75,10 +75,22 @@ export const swapBinary = stage(
     },
 );
 
-export async function removeUpgradeFiles(
-    { target, hostFacts, inputs, kind }: Machine,
-    deadline: Deadline,
-): Promise<void> {
-    const binary = hostFacts.units[kind]?.args[0] ?? inputs.k0s.installPath;
-    await target.removeFiles([stagedPath(binary), previousPath(binary)], deadline);
+/** An upgrade that is abandoned between the swap and the restart must not take effect at the next reboot. */
+export async function restoreRunningBinary(machine: Machine, deadline: Deadline): Promise<void> {
+    const { target, inputs } = machine;
+    const binary = binaryOf(machine);
+    const previous = await target.k0sVersion(previousPath(binary), deadline);
+    if (previous === undefined || previous === (await target.k0sVersion(binary, deadline))) return;
+    const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
+    if (status.state === "answers" && status.version === previous)
+        await target.moveFile(previousPath(binary), binary, deadline);
+}
+
+export async function removeUpgradeFiles(machine: Machine, deadline: Deadline): Promise<void> {
+    const binary = binaryOf(machine);
+    await machine.target.removeFiles([stagedPath(binary), previousPath(binary)], deadline);
+}
+
+function binaryOf({ hostFacts, inputs, kind }: Machine): string {
+    return hostFacts.units[kind]?.args[0] ?? inputs.k0s.installPath;
 }

@@ -10,17 +10,25 @@ import { markHost, recordOf } from "../record-operation";
 import { ownMember } from "../service/reinstall-service";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { removeUpgradeFiles } from "./binary";
+import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
+import { markerOf } from "../../decide/state/identity";
 
 const VERIFYING = "verifying the version";
+
+/** Whether an earlier run began to upgrade this node. */
+export function hasUnfinishedUpgrade({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
+    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
+    return markerOf(hostFacts)?.operation?.kind === "upgrade" || UPGRADING_ANNOTATION in annotations;
+}
 
 /** The marker lets a later run resume, the Node annotation holds other nodes back, and the cluster record permits mixed versions. */
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { to }: Upgrade, deadline: Deadline) => {
+    async (operation: HostOperation, { to, binary }: Upgrade, deadline: Deadline) => {
         const { cluster, clusterFacts, held, inputs, kind, nodeName } = operation;
         await held.prove();
+        if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
         await markHost(operation, recordOf(operation, "upgrade"), deadline);
         if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
             await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
@@ -77,6 +85,7 @@ export const completeUpgrade = stage(
             nodeName,
         } = operation;
         await held.prove();
+        if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
         const node = runsWorkloads(operation) ? await kube.node(nodeName) : undefined;
         if (node?.annotations[CORDON_ANNOTATION] !== undefined)
