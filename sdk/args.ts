@@ -6,7 +6,7 @@ import type { Input } from "@pulumi/pulumi";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
 import type { K0sConfig } from "./k0s-config";
 
-/** Where the k0s program comes from. Used when it is installed; a later difference is never repaired, clusters are upgraded by others. */
+/** Version and source of the k0s binary. A change affects a running node only with `upgrade: "in-place"`. */
 export interface K0sArgs {
     /** Version to install, e.g. `v1.36.3+k0s.2`. Default: the version of the controller that helps. */
     version?: Input<string>;
