@@ -58,7 +58,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await operator.expectRefusal();
             assert.deepEqual(restarted(operator), []);
             assert.equal(operator.quote(/controller (\S+): \//), sim.find("c3").address);
-            sim.find("c3").files.remove(DROP_IN);
+            operator.followRunbook("c3", /./);
         },
     },
     {
@@ -72,6 +72,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
                 ...upgradeTo(sim, K0S_VERSION),
                 files: { [DROP_IN]: old, "/etc/k0s/containerd.d/obsolete.toml": old },
             });
+            await operator.wait();
             assert.equal(runningVersion(sim.find("w1")), PREVIOUS);
             await operator.expectRefusal();
             operator.declare("w1", { files: { [DROP_IN]: { content: "version = 3\n" } } });

@@ -59,6 +59,7 @@ const CONDITIONS: readonly (readonly [RegExp, (seen: Seen) => boolean])[] = [
 type Does = (sim: Simulation, host: SimHost, argument: string) => void;
 
 const COMMANDS: readonly (readonly [RegExp, Does])[] = [
+    [/^mv (\S+\.toml) \/root\/\S+$/, (_sim, { files }, path) => files.remove(path)],
     [
         /^mv (\S+)\.pulumi-mke-previous \1$/,
         (_sim, { files }, path) => {
