@@ -133,9 +133,9 @@ export function controllers({ inputs, cluster, clusterFacts }: HostOperation, { 
 
 function stillHalfDone({ inputs }: Node): RefusedError {
     return new RefusedError({
-        stage: "deciding",
+        stage: "planning the operation",
         host: inputs.host,
-        what: "what an interrupted operation left behind could not be undone",
+        what: "an interrupted operation could not be rolled back",
         topic: "interrupted-removal",
     });
 }

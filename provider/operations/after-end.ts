@@ -44,7 +44,7 @@ export async function resetAlone(
     const target = openTarget({ inputs, state: outs });
     const host = await probe(target, inputs, outs);
     if (host === undefined) throw error;
-    log.line(`${reasonOf(error)}: the cluster ends with it, and whether it has other Nodes could not be looked at`);
+    log.line(`${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`);
     await resetOurs(inputs, outs, { target, host });
     run.clusterEnded(outs.clusterId);
 }
@@ -58,7 +58,7 @@ async function resetOurs(
     const plan = planAfterEnd(host, inputs, outs);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
     if (plan.kind === "leave-alone") {
-        log.line(`its cluster has ended, and nothing is done on ${inputs.host}: ${plan.why}`, "quiet");
+        log.line(`its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`, "quiet");
         skippedHooks(inputs).forEach((line) => log.line(line, "quiet"));
         return;
     }
@@ -84,11 +84,11 @@ function withoutMachine(inputs: NodeInputs): boolean {
         throw new ConnectionError({
             stage: "resetting",
             host: inputs.host,
-            what: "the host does not answer, and its cluster has ended",
-            advice: 'Make it answer, or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
+            what: "the host is unreachable, and its cluster was destroyed",
+            advice: 'Restore SSH access, or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
         });
     }
-    const told = ["its cluster has ended and its host does not answer: nothing is done", ...skippedHooks(inputs)];
+    const told = ["its cluster was destroyed and its host is unreachable: skipping the reset", ...skippedHooks(inputs)];
     told.forEach((line) => logOf(inputs).line(line, "quiet"));
     return true;
 }

@@ -26,7 +26,7 @@ export async function requireRoomForAll(
     const peak = members.length + 1 + joining.filter(Boolean).length;
     if (peak <= maxControllers) return;
     throw new RefusedError({
-        stage: "deciding",
+        stage: "planning the operation",
         host: inputs.host,
         what: `there would be ${peak} controllers, more than cluster.maxControllers (${maxControllers})`,
         advice:

@@ -45,7 +45,7 @@ function planUpdate(
         const advice =
             "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
             `run \`${removeUnreachableCommand([session.inputs.host])}\`.`;
-        const drift = [unreachable ?? "the host does not answer"];
+        const drift = [unreachable ?? "the host is unreachable"];
         return cannotRepair({ drift, lookAgain: false, ...(situation.loginRejected !== true && { advice }) }, begun);
     }
     const { drift, action, lookAgain, lookAgainFor } = repair;
@@ -97,9 +97,9 @@ function otherHostKey({ inputs }: Session, { unreachable = "" }: Situation, begu
         ...refuse(`the host shows a different SSH host key than expected${old}`, [firstLine(unreachable)]),
         stage: "repairing",
         advice:
-            "If the machine has a new key, or a new one was put in its place, set `connection.hostKey` of this resource to that key (on it: " +
-            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. Where the old node lives on and is to go, change " +
-            `\`triggers\`. Otherwise find out who answers at this address. ${unchanged(begun)}`,
+            "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
+            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
+            `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(begun)}`,
         saysAll: true,
         ...(isNamed ? { stands: true } : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
     };

@@ -50,12 +50,12 @@ export function knowledgeOf(outs: Partial<NodeOutputs>, record?: OperationRecord
 function unreachable(situation: Situation): Refusal {
     return {
         kind: "refuse",
-        what: `the host does not answer: ${situation.unreachable ?? "unknown reason"}`,
+        what: `the host is unreachable: ${situation.unreachable ?? "unknown reason"}`,
         evidence: [],
         lookAgain: false,
         advice:
-            "Is its machine up, and does sshd run there? Once it answers, run this again. A machine that is gone for good: remove " +
-            "the resource, or name another machine in `host`.",
+            "Check that the machine is up and sshd is running, then run again. If the machine is gone for good, remove " +
+            "the resource, or set `host` to another machine.",
     };
 }
 
@@ -138,7 +138,7 @@ function orKeepHelper({ cluster }: Session, plan: RemovalDecision): RemovalDecis
     if (plan.kind !== "remove" || plan.member?.id !== cluster.helperFacts.memberId) return plan;
     return {
         kind: "refuse",
-        what: `${cluster.helper.address} in cluster.controllers is the controller that is to be removed`,
+        what: `${cluster.helper.address} in cluster.controllers is the controller being removed`,
         evidence: [],
         lookAgain: false,
     };

@@ -14,7 +14,7 @@ import { clusterElsewhere } from "./session";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { probePaths } from "./layout";
 
-const STAGE = "looking at the finished node";
+const STAGE = "reading the final node status";
 /** Seconds for one look; a connection that was cut answers nothing at all. */
 const LOOK_SECONDS = 10;
 const LOOK_AGAIN_EVERY = 1000;
@@ -80,7 +80,7 @@ async function lookThrough(
 function knownReady(operation: HostOperation): FoundOutputs {
     const { kind, progress, peerAddress, clusterFacts, hostFacts, cluster } = operation;
     const memberId = progress.memberId ?? memberOn(hostFacts, clusterFacts, peerAddress)?.id;
-    operation.log.line(`${STAGE}: it is ready, as far as this operation saw; \`pulumi refresh\` looks again`, "quiet");
+    operation.log.line(`${STAGE}: recording the node as ready; \`pulumi refresh\` checks it again`, "quiet");
     return {
         ...identity(operation),
         status: "ready",

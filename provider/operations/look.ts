@@ -103,7 +103,7 @@ async function lookAt(
     const { inputs } = session;
     let probe = answer;
     if (isOtherKey(answer) && (await mayBeAnother(session, remembered, cluster))) {
-        session.log.line("the host has another SSH host key than before: it is looked at as another machine");
+        session.log.line("the SSH host key has changed: treating the host as a different machine");
         session.target.forgetKey();
         probe = await ask();
     }

@@ -66,7 +66,7 @@ export const PATIENCE: Readonly<Record<Reason, Patience>> = {
     "others-first": { times: ALWAYS },
     "others-changed": {
         times: ALWAYS,
-        told: () => "decided again: meanwhile this run changed workers of the cluster",
+        told: () => "planning again, because this run has changed the cluster's workers",
     },
 };
 

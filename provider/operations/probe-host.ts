@@ -10,7 +10,7 @@ import type { Session } from "./session";
 
 export type Probed = { readonly host: HostFacts } | { readonly failure: ConnectionError };
 
-export const PROBE_STAGE = "looking at the host";
+export const PROBE_STAGE = "probing the host";
 
 /** Seconds that a run waits for a host that the cluster reports dead: one connection attempt, within these bounds. */
 const DEAD_WAIT = { least: 15, most: 30 };

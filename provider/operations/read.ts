@@ -29,7 +29,7 @@ import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 /** Fixed words, without times or reasons that vary: a second refresh must find nothing new (architecture.md, "drift"). */
 const UNREACHABLE = "the host does not answer by SSH";
 const NOBODY = "the host or its cluster could not be checked";
-const ALONE = "its k0s cannot be asked, and it is the only controller there is";
+const ALONE = "k0s is not responding on the cluster's only controller";
 const FOREIGN = "the host belongs to another cluster";
 const OTHER_KEY = "the host shows a different SSH host key than expected: it may be another machine";
 
@@ -109,7 +109,7 @@ function tellDifferingFlags({ cluster: { helper, helperFacts }, inputs, log }: S
     const names = differingFlags(units.controller.args, facts);
     if (names.length === 0) return;
     log.line(
-        `all controllers have to share these flags, and ${helper.address} has them otherwise: ${names.join(", ")}`,
+        `these flags must match on all controllers, but ${helper.address} has different values: ${names.join(", ")}`,
         "quiet",
     );
 }

@@ -101,7 +101,7 @@ export async function openSession(
     };
     const limit = Deadline.afterSeconds(seconds);
     const release = target.keep();
-    const cluster = await tellingProgress(log, "finding a controller to work through", limit, (deadline) =>
+    const cluster = await tellingProgress(log, "finding a helper controller", limit, (deadline) =>
         connectCluster(request, deadline),
     ).catch((error: unknown) => {
         release();
@@ -202,7 +202,7 @@ export function probeTarget(target: HostView, node: KnownLayout): Promise<HostFa
     const limit = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
     const look = async (deadline: Deadline): Promise<HostFacts> =>
         followLayout(target, node, await target.probe(expectedPaths(node), deadline), deadline);
-    return tellingProgress(logOf(inputs), "looking at the host", limit, look);
+    return tellingProgress(logOf(inputs), "probing the host", limit, look);
 }
 
 /** What state pins and what the program pins must agree: a node never moves to another cluster by an update. */

@@ -61,7 +61,7 @@ export async function settled<P extends Passing, A extends Again = never>(
         const now = performance.now();
         const hasOutlasted = earlier?.what === what && started - earlier.at < SOON;
         if (hasOutlasted || now - started >= patience * 1000) return { situation, plan, outlasted: { what, at: now } };
-        if (!isTold) log.line(`this may pass by itself, looking again for up to ${patience} s: ${what}`);
+        if (!isTold) log.line(`possibly transient, retrying for up to ${patience} s: ${what}`);
         isTold = true;
         await sleep(LOOK_AGAIN_EVERY);
     }
@@ -75,5 +75,5 @@ function describe({ drift = [], what, scenario, verdict }: Passing): string {
     if (what !== undefined) return what;
     if (drift.length > 0) return drift.join("; ");
     if (verdict?.passing === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
-    return scenario === undefined ? "k0s is on its way" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
+    return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
 }

@@ -33,9 +33,9 @@ export function notReset(host: string, { what, evidence, advice, topic }: Refusa
     return new RefusedError({
         stage: "resetting",
         host,
-        what: `the machine is left as it is: ${what}`,
+        what: `the host was not reset: ${what}`,
         output: evidence.join("\n"),
-        advice: `It is out of the cluster, and only its machine is left. ${advice ?? ""}`,
+        advice: `The node has left the cluster; only the reset of its host remains. ${advice ?? ""}`,
         topic,
     });
 }

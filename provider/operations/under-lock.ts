@@ -95,7 +95,9 @@ export async function isChanging({ cluster, inputs }: Session): Promise<boolean>
 export async function leftToLock(session: Session, refusal: Refusal, wasChanging: boolean): Promise<boolean> {
     if (!OF_MEMBERS.includes(refusal.topic) || refusal.stands === true) return false;
     if (!wasChanging && !(await isHeld(session.cluster.kube, { controlPlane: true }))) return false;
-    session.log.line(`another operation is changing the control plane; decided again after it: ${refusal.what}`);
+    session.log.line(
+        `another operation is changing the control plane; checking again when it finishes: ${refusal.what}`,
+    );
     return true;
 }
 

@@ -28,7 +28,7 @@ export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void
 
 /** Resets a host of a destroyed cluster. There is no API to query and no lock to hold. */
 export const resetAfterEnd = pipeline(({ log }: Machine) => [
-    () => log.line("its cluster has ended: only the machine is reset"),
+    () => log.line("its cluster was destroyed: resetting the host only"),
     requireResettable,
     runBeforeRemove,
     stopService,

@@ -115,22 +115,22 @@ async function rollBack(operation: HostOperation, plan: ReinstallPlan, cause: un
         return withAdvice(cause, await restoreSettings(operation, plan));
     } catch (error) {
         const why = messageOf(error);
-        operation.log.line(`the old settings could not be put back: ${why}`, "quiet");
-        return withAdvice(cause, `Its old settings could not be put back: ${why.split("\n", 1).join()}.`);
+        operation.log.line(`the old settings could not be restored: ${why}`, "quiet");
+        return withAdvice(cause, `Its old settings could not be restored: ${why.split("\n", 1).join()}.`);
     }
 }
 
 async function restoreSettings(operation: HostOperation, plan: ReinstallPlan): Promise<string> {
     const { log } = operation;
     if (!(await mayGoBack(operation, commandDeadline()))) {
-        log.line("k0s answers and other members of etcd are not healthy: it is not restarted again", "quiet");
-        return "It keeps its new settings: k0s answers, and other members of etcd are not healthy.";
+        log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
+        return "It keeps its new settings: k0s is responding, and another restart is unsafe while other etcd members are unhealthy.";
     }
     await putBack(operation, plan);
     try {
         await waitForRestarted(operation);
     } catch (error) {
-        return `Its old settings were put back, and it does not come up with them either: ${reasonOf(error)}.`;
+        return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
-    return "Its old settings were put back, and k0s runs with them.";
+    return "Its old settings were restored, and k0s runs with them.";
 }

@@ -134,7 +134,7 @@ export function quietSince(others: () => readonly string[]): () => boolean {
 export async function untilEnded(others: () => readonly string[], log: Log): Promise<undefined> {
     const isTime = seldom();
     for (let names = others(); names.length > 0; names = others()) {
-        if (isTime()) log.line(`waiting for what this run does on ${shortList(names)}`);
+        if (isTime()) log.line(`waiting for this run's operations on ${shortList(names)}`);
         await sleep(LOOK_EVERY);
         await requireEngine("waiting for other operations");
     }
@@ -147,7 +147,7 @@ function isSameHost(one: string, other: string): boolean {
 /** For who works through a controller that this very process removed, or tried to. */
 export function helperRemoved(host: string, did = "has removed"): ConnectionError {
     return new ConnectionError({
-        stage: "working through a controller",
+        stage: "using a helper controller",
         host,
         what: `this run ${did} it`,
         advice: "Name another controller of this cluster in `cluster.controllers`.",

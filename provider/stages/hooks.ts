@@ -12,9 +12,9 @@ type Hook = keyof HookInputs;
 const limit: Limit = ({ timeouts }) => timeouts.hook;
 const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => machine.inputs.hooks[hook].length > 0;
 
-const SAME_AGAIN = "Correct the command, or what it misses, and run `pulumi up` again: it runs again then.";
+const SAME_AGAIN = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
 const FROM_STATE =
-    "It comes from the state: to change it or to take it out, run `pulumi up` with the resource in the program, then remove the node " +
+    "The hook is read from the state: to change or delete it, run `pulumi up` with the resource in the program, then remove the node " +
     "again.";
 
 /** Before the first change of a join. */
@@ -55,7 +55,7 @@ export const runAfterRemove = onlyWhere(
 /** What to say where they are left out: on a host that does not answer or is not ours nothing is done, this neither. */
 export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     const skipped = (["beforeRemove", "afterRemove"] as const).filter((hook) => hooks[hook].length > 0);
-    return skipped.length === 0 ? [] : [`not run, because nothing is done on the host: ${skipped.join(", ")}`];
+    return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
 
 /** A command is named by its place: it may hold a secret itself. */
@@ -68,7 +68,7 @@ async function run(machine: Machine, hook: Hook, advice: string, deadline: Deadl
             if (!(error instanceof TimeoutError)) throw error;
             throw new CommandError({
                 ...failure,
-                what: `hooks.${hook}[${index}] did not end within \`timeouts.hook\``,
+                what: `hooks.${hook}[${index}] did not finish within \`timeouts.hook\``,
             });
         });
         const said = withoutSecrets(output, inputs);

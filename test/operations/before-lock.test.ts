@@ -44,7 +44,7 @@ describe("a decision before the lock", () => {
         }
         assert.match(
             lines[0] ?? "",
-            /another operation is changing the control plane; decided again after it: an etcd member is/,
+            /another operation is changing the control plane; checking again when it finishes: an etcd member is/,
         );
     });
 

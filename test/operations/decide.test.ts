@@ -125,7 +125,7 @@ describe("a decision", () => {
                 async () => situation(),
                 () => plans.pop() ?? { lookAgain: false },
             );
-            assert.match(lines.join(), new RegExp(`looking again for up to ${told} s: `));
+            assert.match(lines.join(), new RegExp(`retrying for up to ${told} s: `));
         }
     });
 });
@@ -182,7 +182,7 @@ describe("a decision that is waited for", () => {
                 async () => seen,
                 () => plans.pop() ?? { lookAgain: false },
             );
-            assert.match(lines.join("\n"), /^this may pass by itself, looking again for up to 30 s: /);
+            assert.match(lines.join("\n"), /^possibly transient, retrying for up to 30 s: /);
             assert.match(lines.join("\n"), said);
             assert.doesNotMatch(lines.join("\n"), /what was found/);
         }
@@ -254,7 +254,10 @@ describe("a refusal", () => {
 
     it("is an error with its evidence and the section of the runbook", () => {
         const error = refusedBy({ ...refusal, topic: "ghost-member" }, "10.0.0.3");
-        assert.match(error.message, /^deciding on 10\.0\.0\.3: two members\n {2}here\n {2}there\nNothing was changed/);
+        assert.match(
+            error.message,
+            /^planning the operation on 10\.0\.0\.3: two members\n {2}here\n {2}there\nNothing was changed/,
+        );
         assert.equal(error.topic, "ghost-member");
     });
 });

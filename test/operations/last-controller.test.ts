@@ -6,7 +6,7 @@ import { LOOKING } from "../world/support/looking";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
 
-const DOWN = "its k0s cannot be asked, and it is the only controller there is";
+const DOWN = "k0s is not responding on the cluster's only controller";
 
 /** Each machine of a program of two controllers, where each names the other, is ended right after its node. */
 describe("the last controller, whose program still lists one that went before", function () {

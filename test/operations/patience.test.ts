@@ -78,7 +78,7 @@ describe("the patience of an operation", () => {
 
     it("says of a refusal for what this run changed meanwhile that it was decided again", async () => {
         const { lines } = await rounds(times(2, { again: "others-changed", error: itself }));
-        assert.deepEqual(lines, Array(2).fill("decided again: meanwhile this run changed workers of the cluster"));
+        assert.deepEqual(lines, Array(2).fill("planning again, because this run has changed the cluster's workers"));
     });
 
     it("is none for a refusal", async () => {
@@ -86,7 +86,7 @@ describe("the patience of an operation", () => {
         const refused = { refused: refuse("two members", []) };
         await assert.rejects(
             untilDone(asker, "change", async () => refused),
-            /^RefusedError: deciding on 10\.0\.0\.1: two members\nNothing was changed\.$/,
+            /^RefusedError: planning the operation on 10\.0\.0\.1: two members\nNothing was changed\.$/,
         );
     });
 });

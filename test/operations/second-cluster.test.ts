@@ -73,7 +73,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         const created = await startSecondCluster(false);
         const error = await refusalOf(created);
         assert.equal(error.topic, "second-cluster");
-        assert.match(error.message, /the machine is left as it is[^]*It is out of the cluster[^]*systemctl stop/);
+        assert.match(error.message, /the host was not reset[^]*The node has left the cluster[^]*systemctl stop/);
         assert.deepEqual(world.sim.memberNames(), ["c1", "c2"]);
         assertUntouched();
         await stopThere(created);
@@ -91,7 +91,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         });
         const error = await refusalOf(created);
         assert.equal(error.topic, "second-cluster");
-        assert.match(error.message, /a cluster of its own by now/);
+        assert.match(error.message, /now belongs to a different cluster/);
         assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
         assertUntouched();
     });

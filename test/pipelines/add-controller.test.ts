@@ -139,7 +139,7 @@ describe("adding a controller", () => {
                 },
             },
         });
-        await assert.rejects(add(world), /the etcd members changed since the decision/);
+        await assert.rejects(add(world), /the etcd members changed since the operation was planned/);
         assert.deepEqual(only(world.calls, "c3 service "), []);
         assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     });

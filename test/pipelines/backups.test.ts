@@ -51,7 +51,7 @@ describe("the backups of an operation", () => {
         const archive = { path: "/b", size: 3, sha256: "ab", without: ["/run/kms.sock"] };
         const world = scene({ helper: { backUp: async () => archive } });
         await backUpBefore(world.operation, "remove");
-        assert.ok(world.lines.some((line) => line.includes("is without /run/kms.sock")));
+        assert.ok(world.lines.some((line) => line.includes("omits /run/kms.sock")));
     });
 
     it("are left out where the program says so", async () => {
@@ -79,7 +79,7 @@ describe("the backups of an operation", () => {
     });
 
     it("only warn when the second one fails", async () => {
-        const warning = /^warning: the cluster has no backup from after the change: .*the disk is full/;
+        const warning = /^warning: the post-operation backup failed: .*the disk is full/;
         const join = joining({ helper: failing(1) });
         await add(join);
         assert.equal(join.operation.progress.memberId, memberId("c3"));

@@ -46,7 +46,7 @@ describe("a restart of a controller with other settings", () => {
         assert.deepEqual(stagesOf(world).slice(-4), [
             "restarting k0s",
             "waiting for k0s",
-            "putting the old settings back",
+            "restoring the old settings",
             "waiting for k0s",
         ]);
         assert.equal(world.files.get(UNIT), "old");
@@ -55,13 +55,18 @@ describe("a restart of a controller with other settings", () => {
 
     it("is put back where the restart itself did not end, but not while k0s answers and another member is not healthy", async () => {
         const cases: readonly [members: readonly string[], sick: boolean, restarts: number, told: RegExp][] = [
-            [["c1", "c2", "c3"], false, 2, /did not end\nIts old settings were put back, and k0s runs with them\.$/],
-            [["c1", "c2", "c3"], true, 1, /did not end\nIt keeps its new settings: k0s answers, and other members/],
+            [["c1", "c2", "c3"], false, 2, /did not end\nIts old settings were restored, and k0s runs with them\.$/],
+            [
+                ["c1", "c2", "c3"],
+                true,
+                1,
+                /did not end\nIt keeps its new settings: k0s is responding, .* other etcd members/,
+            ],
             [
                 ["c1", "c3"],
                 true,
                 2,
-                /did not end\nIts old settings were put back, and it does not come up with them either: waiting for k0s on/,
+                /did not end\nIts old settings were restored, but k0s does not come up with them either: waiting for k0s on/,
             ],
         ];
         for (const [members, sick, restarts, told] of cases) {
@@ -104,7 +109,7 @@ describe("a restart of a worker with other settings", () => {
             () => "",
             (error: unknown) => String(error),
         );
-    const back = /Its old settings were put back, and k0s runs with them\.$/;
+    const back = /Its old settings were restored, and k0s runs with them\.$/;
 
     it("is put back where k0s does not come up, and where its kubelet does not", async () => {
         const silent = worker((isNew) => ({
@@ -120,7 +125,7 @@ describe("a restart of a worker with other settings", () => {
             assert.equal(world.files.get(unit), "old");
             assert.equal(only(world.calls, "w1 service restart").length, 2);
             assert.deepEqual(stagesOf(world).slice(-3), [
-                "putting the old settings back",
+                "restoring the old settings",
                 "waiting for k0s",
                 "waiting for kubelet",
             ]);
@@ -147,7 +152,7 @@ describe("a restart of a worker with other settings", () => {
         const world = worker(() => ({ reach: async () => "refused" }));
         assert.match(
             await failure(world),
-            /put back, and it does not come up with them either: waiting for kubelet on/,
+            /restored, but k0s does not come up with them either: waiting for kubelet on/,
         );
         assert.equal(world.files.get(unit), "old");
     });
@@ -159,7 +164,7 @@ describe("a restart of a worker with other settings", () => {
                 return "refused";
             },
         }));
-        assert.match(await failure(world), /could not be put back: holding the lock/);
+        assert.match(await failure(world), /could not be restored: holding the lock/);
         assert.equal(world.files.get(unit), "new");
     });
 });

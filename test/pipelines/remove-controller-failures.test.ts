@@ -18,7 +18,7 @@ describe("a controller's removal that goes wrong", () => {
                     void (world.etcd.members = world.etcd.members.filter(({ name }) => name !== "c2")),
             },
         });
-        await assert.rejects(removeC3(world), /the etcd members changed since the decision/);
+        await assert.rejects(removeC3(world), /the etcd members changed since the operation was planned/);
         assert.deepEqual(only(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE), []);
     });
 

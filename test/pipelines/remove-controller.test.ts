@@ -58,7 +58,7 @@ describe("removing a controller", () => {
             "resetting",
             "cleaning folders",
             "verifying etcd",
-            "noting the removal",
+            "recording the removal",
             "post-operation backup",
         ]);
         assert.deepEqual(steps(world), [
@@ -318,7 +318,11 @@ describe("removing a controller", () => {
         await removeC3(world, { host: undefined });
         assert.deepEqual(only(world.calls, "c3"), []);
         assert.deepEqual([...only(world.calls, "kube delete")].sort(), [...DELETED].sort());
-        assert.deepEqual(stagesOf(world).slice(-3), ["verifying etcd", "noting the removal", "post-operation backup"]);
+        assert.deepEqual(stagesOf(world).slice(-3), [
+            "verifying etcd",
+            "recording the removal",
+            "post-operation backup",
+        ]);
         const removed = JSON.stringify([{ addresses: ["10.0.0.3"], memberId: "f03", etcdClusterId: "abc" }]);
         const noted = JSON.stringify({ "pulumi-mke/removed-controllers": removed });
         assert.deepEqual(only(world.calls, "kube annotateCluster"), [`kube annotateCluster ${noted}`]);

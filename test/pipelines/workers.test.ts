@@ -186,7 +186,7 @@ describe("removing a worker", () => {
         it("leaves somebody else's cordon alone", async () => {
             const world = blockedScene();
             world.kube.nodes = world.kube.nodes.map((one) => ({ ...one, unschedulable: true }));
-            await assert.rejects(remove(world), /Node w1 stays as somebody else cordoned it\.$/);
+            await assert.rejects(remove(world), /Node w1 stays cordoned, because another client cordoned it\.$/);
             assert.equal(w1(world)?.unschedulable, true);
         });
 

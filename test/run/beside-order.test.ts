@@ -18,7 +18,7 @@ const LIMIT = 90_000;
 const TIME = 900;
 
 const FAILURE = new Error("it failed");
-const REFUSED = new RefusedError({ stage: "deciding", what: "refused" });
+const REFUSED = new RefusedError({ stage: "planning the operation", what: "refused" });
 const ASKER = { host: "10.0.0.1", log: silentLog };
 
 describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, function () {

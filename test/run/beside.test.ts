@@ -90,7 +90,7 @@ describe("operations of one run", () => {
             assert.deepEqual(beside.endBefore(itselfOf(c1)), [], "the removal does not wait for it");
             await c1.end(failure);
             assert.match((await waiting).message, said);
-            assert.deepEqual(lines, [`waiting for what this run does on ${host}`]);
+            assert.deepEqual(lines, [`waiting for this run's operations on ${host}`]);
             assert.equal(beside.isLeaving(host), false);
         }
     });
@@ -158,7 +158,7 @@ describe("operations of one run", () => {
             const lines: string[] = [];
             const waiting = untilEnded(() => names, { line: (text) => lines.push(text) });
             await setImmediate();
-            assert.deepEqual(lines, ["waiting for what this run does on w1, w2, w3, w4, w5, 2 more"]);
+            assert.deepEqual(lines, ["waiting for this run's operations on w1, w2, w3, w4, w5, 2 more"]);
             names.length = 0;
             await waiting;
             assert.equal(lines.length, 1);

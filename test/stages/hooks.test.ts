@@ -38,11 +38,11 @@ describe("commands of the program", () => {
     });
 
     const failures = [
-        ["beforeAdd", runBeforeAdd, false, /Nothing was changed\. Correct the command/],
+        ["beforeAdd", runBeforeAdd, false, /Nothing was changed\. Fix the command/],
         ["beforeAdd", runBeforeAdd, true, /Nothing more was changed\./],
         ["afterAdd", runAfterAdd, false, /The node has joined\. Correct/],
-        ["beforeRemove", runBeforeRemove, false, /Nothing was changed\. It comes from the state/],
-        ["afterRemove", runAfterRemove, false, /has left the cluster\. It comes from the state/],
+        ["beforeRemove", runBeforeRemove, false, /Nothing was changed\. The hook is read from the state/],
+        ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
     ] as const;
     for (const [hook, run, begunBefore, advice] of failures) {
         it(`end the operation where one of ${hook} fails${begunBefore ? ", again" : ""}, named by its place`, async () => {
@@ -67,12 +67,12 @@ describe("commands of the program", () => {
         const late = new TimeoutError({ stage: "talking over SSH", what: "the command did not end in time" });
         const { operation } = worker({ afterAdd: ["a"] }, { target: { runCommand: () => Promise.reject(late) } });
         await assert.rejects(runAfterAdd(operation), {
-            message: /^running afterAdd on 10\.0\.0\.11: hooks\.afterAdd\[0\] did not end within `timeouts\.hook`\n/,
+            message: /^running afterAdd on 10\.0\.0\.11: hooks\.afterAdd\[0\] did not finish within `timeouts\.hook`\n/,
         });
     });
 
     it("are said to be left out where nothing is done on the host", () => {
         const { inputs } = worker({ beforeAdd: ["a"], afterRemove: ["b"] }).operation;
-        assert.deepEqual(skippedHooks(inputs), ["not run, because nothing is done on the host: afterRemove"]);
+        assert.deepEqual(skippedHooks(inputs), ["hooks skipped, because the host is left untouched: afterRemove"]);
     });
 });

@@ -33,8 +33,8 @@ export async function proveUnchanged(operation: Operation, stage: string): Promi
     throw new RefusedError({
         stage,
         host: operation.inputs.host,
-        what: `the etcd members changed since the decision was made: ${then} then, ${now} now`,
-        advice: "Somebody else is changing this cluster. etcd was not touched; run again when they have finished.",
+        what: `the etcd members changed since the operation was planned: ${then} then, ${now} now`,
+        advice: "Another client is changing this cluster. etcd was not touched; run again when that change is complete.",
     });
 }
 

@@ -99,7 +99,7 @@ function expectedIds({ members }: ClusterFacts, { added, removed }: MembershipCh
 
 function describeDifference(expected: readonly bigint[], found: readonly bigint[]): string | undefined {
     const missing = expected.filter((id) => !found.includes(id)).map((id) => `${memberIdToHex(id)} is missing`);
-    const extra = found.filter((id) => !expected.includes(id)).map((id) => `${memberIdToHex(id)} was not there before`);
+    const extra = found.filter((id) => !expected.includes(id)).map((id) => `${memberIdToHex(id)} is unexpected`);
     const all = [...missing, ...extra];
     return all.length === 0 ? undefined : `member ${all.join(", member ")}`;
 }

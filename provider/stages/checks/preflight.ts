@@ -22,7 +22,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ho
             stage: "pre-flight",
             host: host.address,
             what: problems.join("; "),
-            advice: `Use a host that has what is wanted, or change the thresholds in \`preflight\`. ${unchanged(operation.begunBefore)}`,
+            advice: `Use a host that meets the requirements, or change the thresholds in \`preflight\`. ${unchanged(operation.begunBefore)}`,
         });
     }
 });

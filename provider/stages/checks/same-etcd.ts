@@ -21,10 +21,10 @@ export async function proveSameEtcd({ target, inputs, cluster: { helperFacts } }
     throw new RefusedError({
         stage: "stopping k0s",
         host: inputs.host,
-        what: `its etcd is a cluster of its own by now: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperFacts.etcdClusterId)}`,
+        what: `its etcd now belongs to a different cluster: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperFacts.etcdClusterId)}`,
         advice:
-            "It is out of the cluster, and only its machine is left, which the next run resets once k0s is stopped there " +
-            "(`systemctl stop k0scontroller`) because nothing of it is needed.",
+            "The controller has left the cluster, but its host was not reset. If its data is not needed, stop k0s there " +
+            "(`systemctl stop k0scontroller`) and run again, which resets the host and erases that data.",
         topic: "second-cluster",
     });
 }

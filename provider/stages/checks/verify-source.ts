@@ -57,5 +57,5 @@ async function tryDownload({ target }: HostOperation, downloadUrl: string, deadl
     const port = given === "" ? (protocol === "https:" ? HTTPS_PORT : HTTP_PORT) : Number(given);
     const server = withPort({ host, port });
     const answer = await target.reach(host, port, deadline.within(REACH));
-    return answer === "open" ? `${server} is open` : `${server} is ${answer}; the download will tell`;
+    return answer === "open" ? `${server} is open` : `${server} is ${answer}; trying the download anyway`;
 }

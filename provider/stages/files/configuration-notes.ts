@@ -15,8 +15,8 @@ export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOp
     throw new RefusedError({
         stage,
         host: target.address,
-        what: `k0s on ${helper.address} was started with ${lostConfig}, and that file is gone: what the new controller has to share with it is not known`,
-        advice: `Put the file back there; what is in force is in /run/k0s/k0s.yaml. ${unchanged(begunBefore)}`,
+        what: `k0s on ${helper.address} was started with ${lostConfig}, and that file is gone: cannot determine the configuration for the new controller`,
+        advice: `Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml. ${unchanged(begunBefore)}`,
         topic: "configuration-files",
     });
 }
@@ -43,7 +43,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
         stage,
         host: target.address,
         what: `the host holds the data of an earlier etcd member: ${[...new Set(left)].join(", ")}`,
-        advice: `Move it away if nobody needs it: etcd would go on with it instead of joining. ${unchanged(operation.begunBefore)}`,
+        advice: `Move the data away if it is no longer in use: etcd would start from it instead of joining. ${unchanged(operation.begunBefore)}`,
         topic: "configuration-files",
     });
 }
@@ -53,7 +53,7 @@ export function tellEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster
     const directories = etcdDirectoriesIn(cluster.config);
     if (directories.length === 0) return;
     log.line(
-        `what etcd kept in ${directories.join(", ")} stays on the host: remove it before the host joins again`,
+        `the etcd data in ${directories.join(", ")} stays on the host: remove it before the host joins again`,
         "quiet",
     );
 }
@@ -82,7 +82,7 @@ export async function tellImages({ cluster, target, inputs, log }: HostOperation
     const directory = `${inputs.dataDir}/images`;
     if ((await target.material.list(directory, commandDeadline())).length > 0) return;
     log.line(
-        `the cluster pulls no images (default_pull_policy: Never), and ${directory} is empty: put the bundle there`,
+        `the cluster pulls no images (default_pull_policy: Never), and ${directory} is empty: copy the airgap image bundle there`,
         "quiet",
     );
 }

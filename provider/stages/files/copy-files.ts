@@ -103,7 +103,12 @@ export async function readOnHelper(
 ): Promise<Buffer> {
     const content = await cluster.helper.readFile(path, deadline);
     if (content !== undefined) return content;
-    throw new RefusedError({ stage, host: cluster.helper.address, what: `${path} vanished`, advice: "Run again." });
+    throw new RefusedError({
+        stage,
+        host: cluster.helper.address,
+        what: `${path} vanished before it could be copied`,
+        advice: "Run again.",
+    });
 }
 
 function depth(path: string): number {

@@ -36,7 +36,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
 /** What k0s unpacked at its first start has the label of its directory until then; left out where the host has no SELinux. */
 export const relabelSelinux = onlyWhere(
     canLabel,
-    stage("labelling what k0s unpacked", LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
+    stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
         const { target } = operation;
         show(operation, await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline));
     }),
@@ -67,13 +67,13 @@ function refused(
     present: ReadonlyMap<string, string>,
 ): RefusedError {
     const differences = conflicts.map(
-        ({ pattern, type }) => `${pattern} is ${present.get(pattern)}, k0s asks for ${type}`,
+        ({ pattern, type }) => `${pattern} is ${present.get(pattern)}, k0s requires ${type}`,
     );
     return new RefusedError({
         stage: STAGE,
         host: target.address,
-        what: `the host has other labels of its own: ${differences.join("; ")}`,
-        advice: "Remove them with `semanage fcontext -d`, or make them alike.",
+        what: `the host has conflicting SELinux file context rules: ${differences.join("; ")}`,
+        advice: "Remove them with `semanage fcontext -d`, or change them to the required types.",
     });
 }
 

@@ -73,7 +73,7 @@ export const putFiles = onlyWhere(
                 deadline,
             );
             if (!isDeepStrictEqual(noted, filesNoted(operation))) await noteFiles(operation, noted, {}, deadline);
-            return write.length === 0 ? nothingToDo("all are there") : counted(write.length, "file");
+            return write.length === 0 ? nothingToDo("up to date") : counted(write.length, "file");
         },
     ),
 );
@@ -155,9 +155,9 @@ function refuseOthersFiles({ target, begunBefore }: Installation, doing: string,
     throw new RefusedError({
         stage: doing,
         host: target.address,
-        what: `\`files\` would overwrite what pulumi-mke did not put there: ${files.map(({ path }) => path).join(", ")}`,
+        what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
         advice:
-            "Remove it on the host, give it the same content, with which it is left as it is, or name another path in `files`. " +
+            "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`. " +
             unchanged(begunBefore),
     });
 }

@@ -53,7 +53,7 @@ async function ensureBinary(
 ): Promise<Outcome> {
     const { inputs, target, progress } = machine;
     const path = inputs.k0s.installPath;
-    if ((await target.k0sVersion(path, deadline)) === wanted) return nothingToDo(`${wanted} is already there`);
+    if ((await target.k0sVersion(path, deadline)) === wanted) return nothingToDo(`${wanted} is already installed`);
     const source = await put(path);
     progress.installedBinary = true;
     const found = await target.k0sVersion(path, deadline);
@@ -113,8 +113,8 @@ export async function copyFromHelper(
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `the host is ${hostFacts.arch}, but ${address} could only lend a program for ${arch}`,
-            advice: "Give `k0s.downloadUrl` or `k0s.localPath` for this architecture.",
+            what: `architecture mismatch: the host is ${hostFacts.arch}, but the k0s binary on ${address} is for ${arch}`,
+            advice: "Set `k0s.downloadUrl` or `k0s.localPath` for this architecture.",
         });
     }
     await copyLent(cluster.helper, k0sPath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
@@ -127,7 +127,7 @@ function wrongVersion({ target, inputs }: Receiver, found: string | undefined, w
     return new CommandError({
         stage: STAGE,
         host: target.address,
-        what: `${inputs.k0s.installPath} is ${found ?? "not a k0s program that runs"}, wanted ${wanted}`,
-        advice: "Make `k0s.version` and the binary source agree, or drop `k0s.version` to take the cluster's.",
+        what: `${inputs.k0s.installPath} is ${found ?? "not a working k0s binary"}, wanted ${wanted}`,
+        advice: "Make `k0s.version` and the binary source agree, or drop `k0s.version` to use the cluster's version.",
     });
 }

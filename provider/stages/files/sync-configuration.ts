@@ -105,7 +105,7 @@ export const syncConfiguration = stage(
 export const giveOwners = onlyWhere(
     (operation: Installation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
     stage(
-        "giving files their owners",
+        "setting file ownership",
         COMMAND_SECONDS,
         async (operation: Installation, plan: CopyPlan, deadline: Deadline) => {
             const copied = [...plan.directories, ...plan.files, ...plan.orphans];
@@ -237,7 +237,7 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
             stage: STAGE,
             host: target.address,
             what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${named(missing)}`,
-            advice: `Put them on this host or take the reference out of the configuration. ${unchanged(begunBefore)}`,
+            advice: `Create them on this host or remove the references from the configuration. ${unchanged(begunBefore)}`,
             topic: TOPIC,
         });
     }
@@ -245,8 +245,8 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not put them there: ${named(different)}`,
-            advice: `Remove them, make them alike, or name other paths in \`k0sConfig\`. ${unchanged(begunBefore)}`,
+            what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${named(different)}`,
+            advice: `Remove them, make them identical, or use other paths in \`k0sConfig\`. ${unchanged(begunBefore)}`,
             topic: TOPIC,
         });
     }

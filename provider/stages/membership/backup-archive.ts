@@ -88,7 +88,7 @@ async function makeArchive(
         deadline,
     );
     for (const path of archive.without)
-        log.line(`the backup is without ${path}: k0s.yaml names it, but it is no file`, "quiet");
+        log.line(`the backup omits ${path}: k0s.yaml refers to it, but it is missing or not a file`, "quiet");
     return archive;
 }
 

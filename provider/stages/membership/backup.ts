@@ -37,7 +37,7 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
         await takeAfter(operation, change);
     } catch (error) {
         if (error instanceof EngineGoneError) throw error;
-        operation.log.line(`warning: the cluster has no backup from after the change: ${messageOf(error)}`, "quiet");
+        operation.log.line(`warning: the post-operation backup failed: ${messageOf(error)}`, "quiet");
     }
 }, takeAfter.titles);
 

@@ -37,7 +37,7 @@ async function untilMarkedLeft(
         topic: "interrupted-removal",
         look: async () => {
             const joined = await joinedNow(cluster, object);
-            return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "nothing"}` };
+            return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "unset"}` };
         },
     });
 }

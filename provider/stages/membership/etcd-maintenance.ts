@@ -60,7 +60,7 @@ const installMaintenance = stage(
     ({ timeouts }) => timeouts.binary,
     async (operation: HostOperation, service: MaintenanceService, deadline: Deadline) => {
         const { target, cluster, hostFacts } = operation;
-        if (hostFacts.init !== "systemd") return nothingToDo("the host has no systemd, left out");
+        if (hostFacts.init !== "systemd") return nothingToDo("skipped: the host has no systemd");
         const { plan, hasProgram } = await planFiles(operation, service, deadline);
         const units = service.unitFiles.filter(isUnit).map((path) => posix.basename(path));
         const planned = plan.files.map(({ path }) => posix.basename(path));

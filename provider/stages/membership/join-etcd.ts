@@ -28,7 +28,7 @@ export const waitForVoter = stage(
             stage: STAGE,
             host: operation.target.address,
             deadline,
-            advice: `Look at the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
+            advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
             look: () => lookForVoter(operation, others, deadline),
             // Its token goes with the wait, so a join that is left may come to nothing.
             seesItThrough: true,
@@ -76,7 +76,7 @@ async function failIfAddressTaken(
     throw new RefusedError({
         stage: STAGE,
         host: target.address,
-        what: `etcd still counts an older member at ${peerAddress}, so this join can never succeed`,
+        what: `etcd still lists an older member at ${peerAddress}, so this join can never succeed`,
         output: withoutSecrets(journal, inputs),
         topic: "member-on-wiped-host",
     });

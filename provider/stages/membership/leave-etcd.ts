@@ -181,7 +181,7 @@ export async function proveLeft(operation: Operation, id: bigint): Promise<void>
     throw new RefusedError({
         stage: "resetting",
         host: operation.inputs.host,
-        what: `member ${memberIdToHex(id)} is still in etcd; resetting its host would leave a ghost`,
+        what: `member ${memberIdToHex(id)} is still in etcd; resetting its host would leave a ghost member`,
         topic: "leave-in-progress",
     });
 }

@@ -10,7 +10,7 @@ import { COMMAND_SECONDS } from "../timing";
  * one, whose machine is often gone right after it (safety.md 24).
  */
 export const recordRemoved = stage(
-    "noting the removal",
+    "recording the removal",
     COMMAND_SECONDS,
     async (operation: Operation, memberId: bigint, host: HostOperation | undefined) => {
         const { cluster, inputs, peerAddress } = operation;

@@ -52,7 +52,7 @@ export const waitForEtcdMemberObject = stage(
                 if (object === undefined) return { seen: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
                 return object.joined === "True"
                     ? { done: object.name }
-                    : { seen: `EtcdMember ${object.name} says Joined=${object.joined ?? "nothing"}` };
+                    : { seen: `EtcdMember ${object.name} reports Joined=${object.joined ?? "unset"}` };
             },
         });
     },
@@ -74,7 +74,7 @@ export const waitForApi = stage(
             throw new RefusedError({
                 stage: "waiting for the API server",
                 host: target.address,
-                what: `its API server shows cluster ${found}, not ${cluster.helperFacts.clusterId}`,
+                what: `its API server belongs to cluster ${found}, not ${cluster.helperFacts.clusterId}`,
                 topic: "second-cluster",
             });
         }

@@ -29,15 +29,15 @@ export async function untilReleaseReady(
         host: inputs.host,
         deadline,
         maxInterval: 5000,
-        advice: "Look at `kubectl get mkereleases -A -o yaml`; then run again: only MkeConfig is still to be written.",
+        advice: "Check `kubectl get mkereleases -A -o yaml`; then run again: only the MkeConfig update remains.",
         look: async () => {
             const [config, releases] = await Promise.all([cluster.kube.mke.config(), cluster.kube.mke.releases()]);
             if (config === undefined || decide(config.hosts, inputs).kind !== "patch")
                 return { done: nothingToDo("not needed") };
             const { version } = config;
-            if (version === undefined) return { done: "MkeConfig names no version" };
+            if (version === undefined) return { done: "MkeConfig specifies no version" };
             const release = releaseFor(version, releases);
-            if (release === undefined) return { done: `no MkeRelease is known to be ${version}` };
+            if (release === undefined) return { done: `no MkeRelease found for ${version}` };
             return release.ready
                 ? { done: release.name }
                 : { seen: `MkeRelease ${release.name} is not Ready: ${release.state}` };
@@ -53,7 +53,7 @@ export const waitForAddons = stage(
     "waiting for the add-ons",
     ({ timeouts }) => timeouts.addons,
     (operation: Operation, deadline: Deadline) =>
-        orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_QUIET), "workload")} at rest`),
+        orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_QUIET), "workload")} stable`),
 );
 
 /** Restarts MKE's workloads so that they spread over the controllers (MKE 4 "Add nodes", "Workload redistribution"); a failure is told. */
@@ -93,7 +93,7 @@ async function settle(operation: Operation, deadline: Deadline, quiet: number): 
             restingSince ??= performance.now();
             const isTold = config?.observedGeneration !== undefined;
             const isQuiet = isTold || performance.now() - restingSince >= quiet;
-            return isQuiet ? { done: workloads.length } : { seen: "at rest, but not for long enough to be sure" };
+            return isQuiet ? { done: workloads.length } : { seen: "waiting to confirm that the workloads are stable" };
         },
     });
 }
@@ -108,6 +108,6 @@ async function orWarn(body: () => Promise<string>): Promise<Outcome> {
         return await body();
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof EngineGoneError) throw error;
-        return withWarning(`not complete, going on: ${error.details.what}`);
+        return withWarning(`warning: incomplete, continuing: ${error.details.what}`);
     }
 }

@@ -45,7 +45,7 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
     const { plan, kept } = await planCopies(operation, found.paths, deadline);
     const copied = await putCopies(operation, plan, deadline);
     if (kept.length > 0) log.line(`  the host has its own ${kept.join(", ")}; left as they are`);
-    if (found.others.length > 0) log.line(`  not about registries, not copied: ${found.others.join(", ")}`);
+    if (found.others.length > 0) log.line(`  not registry settings, not copied: ${found.others.join(", ")}`);
     const own = await putGivenCa(operation, found.hostsDirectories, deadline);
     const said = [
         ...(copied === 0 ? [] : [`${counted(copied, "file")} copied from ${cluster.helper.address}`]),
@@ -123,7 +123,11 @@ async function inHostsDirectories(
         hosts.map(async (path) => {
             const text = await helper.readFile(path, deadline);
             const settings = await registrySettings(path, text?.toString("utf8") ?? "");
-            tellBroken(operation, { path, ...settings }, "certificates that it names elsewhere are not copied");
+            tellBroken(
+                operation,
+                { path, ...settings },
+                "certificates that it references in other directories are not copied",
+            );
             return settings.files;
         }),
     );
@@ -165,7 +169,7 @@ async function putGivenCa(
     const registry = inputs.k0s.ociArtifact?.split("/")[0];
     if (inputs.registry.caCertificate === undefined || registry === undefined) return undefined;
     const path = `${directory}/${registry}/ca.crt`;
-    if ((await target.exists(path, deadline)) && !isOurs(operation, path)) return `${path} is there already`;
+    if ((await target.exists(path, deadline)) && !isOurs(operation, path)) return `${path} already exists`;
     const seen = await lookAtBoth(operation, [path], deadline);
     const directories = [...seen.values()]
         .filter(({ target: { kind }, target: { path: at } }) => kind === "absent" && at !== path)

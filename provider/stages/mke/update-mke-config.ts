@@ -19,7 +19,7 @@ export const foreseeRegistration = onlyWhere(
         if (config === undefined) return nothingToDo(NO_CONFIG);
         const change = addHost(config.hosts, operation.inputs);
         if (change.kind === "refuse") throw refusal(operation, change.why, unchanged(operation.begunBefore));
-        return change.kind === "nothing" ? nothingToDo(change.why) : "can be listed";
+        return change.kind === "nothing" ? nothingToDo(change.why) : "the host can be listed";
     }),
 );
 
@@ -64,17 +64,17 @@ async function bringEntry(operation: Operation, decide: DecideHosts, deadline: D
         host: inputs.host,
         deadline,
         maxInterval: 5000,
-        advice: "Run again: what is done is not repeated.",
+        advice: "Run again; completed steps are skipped.",
         look: async () => {
             const config = await cluster.kube.mke.config();
             if (config === undefined) return { done: { changed: false, outcome: nothingToDo(NO_CONFIG) } };
             const change = decide(config.hosts, inputs);
-            if (change.kind === "refuse") throw refusal(operation, change.why, "The node itself is done.");
+            if (change.kind === "refuse") throw refusal(operation, change.why, "Only the MkeConfig update remains.");
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
             // The wait for a webhook may be long, and this process may have slept in it.
             await operation.held.prove();
             const written = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
-            if (!written) return { seen: "MkeConfig was changed by somebody else meanwhile" };
+            if (!written) return { seen: "MkeConfig was modified by another client" };
             return { done: { changed: true, outcome: "done" } };
         },
     });
@@ -85,6 +85,6 @@ function refusal({ inputs }: Operation, why: string, state: string): RefusedErro
         stage: STAGE,
         host: inputs.host,
         what: why,
-        advice: `${state} Give \`mke.keyPath\`, or correct \`spec.hosts\` (kubectl -n mke edit mkeconfig mke), and run again.`,
+        advice: `${state} Set \`mke.keyPath\`, or correct \`spec.hosts\` (kubectl -n mke edit mkeconfig mke), and run again.`,
     });
 }

@@ -35,8 +35,8 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
     throw new RefusedError({
         stage: CORDONING,
         host: inputs.host,
-        what: `Node ${nodeName} is another machine's by now: ${machineId}; this operation was decided on ${decided}`,
-        advice: "Nothing was done to it. Run again: everything is looked at afresh.",
+        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${decided}`,
+        advice: "The Node was not changed. Run again to plan from the current state.",
         topic: "other-machine",
     });
 }
@@ -58,7 +58,8 @@ export const undoCordon = stage(
     async (operation: Operation) => {
         await operation.held.prove();
         const node = await operation.cluster.kube.node(operation.nodeName);
-        if (node?.annotations[CORDON_ANNOTATION] === undefined) return fate("stays as somebody else cordoned it");
+        if (node?.annotations[CORDON_ANNOTATION] === undefined)
+            return fate("stays cordoned, because another client cordoned it");
         // Its kubelet is gone, stopped by the removal itself perhaps: nothing would run there.
         if (!hasWorkingKubelet(node)) return fate("stays cordoned, because it is NotReady");
         await schedulable(operation);
@@ -122,10 +123,10 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
         host: nodeName,
         deadline,
         interval: 500,
-        advice: "Look at disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
+        advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
         look: async () => {
             await prove();
-            if ((await watch?.look()) === true) return { done: "stopped: the kubelet ended meanwhile" };
+            if ((await watch?.look()) === true) return { done: "stopped: the kubelet went down during the drain" };
             return drain.round();
         },
     });

@@ -111,11 +111,11 @@ async function bringTaints(
         // Kubernetes itself sets and removes taints, at any moment.
         if (taints !== undefined && !(await cluster.kube.taintNode(nodeName, taints, node.resourceVersion))) continue;
         if (annotation !== undefined) await cluster.kube.annotateNode(nodeName, { [TAINTS_ANNOTATION]: annotation });
-        return taints === undefined && annotation === undefined ? nothingToDo("as they should be") : undefined;
+        return taints === undefined && annotation === undefined ? nothingToDo("up to date") : undefined;
     }
     throw new ApiError({
         stage: "reconciling taints",
-        what: `Node ${nodeName} was changed by somebody else at each of ${TAINT_ATTEMPTS} attempts`,
+        what: `Node ${nodeName} was modified by another client during each of ${TAINT_ATTEMPTS} attempts`,
         retryable: true,
     });
 }

@@ -39,7 +39,7 @@ async function untilReady(
         interval: 500,
         ...patience,
         look: () => lookForNode(operation, deadline),
-        advice: `Look at the journal of k0s${operation.kind} on ${operation.target.address} and at \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again. If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`,
+        advice: `Check the journal of k0s${operation.kind} on ${operation.target.address} and \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again. If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`,
     });
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }

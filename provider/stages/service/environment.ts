@@ -27,8 +27,8 @@ export async function planEnvironment(
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: "neither systemd nor OpenRC runs on the host, and no other gives a service its environment",
-            advice: "Take `environment` out of the program, and set the variables where the service is started.",
+            what: "neither systemd nor OpenRC runs on the host, and `environment` requires one of them",
+            advice: "Remove `environment` from the program, and set the variables where the service is started.",
         });
     }
     const content = environmentText(variables);
@@ -49,7 +49,7 @@ export async function planEnvironment(
 export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { inputs, held } = operation;
     const { change, back } = await planEnvironment(operation, inputs.environment, deadline);
-    if (change.length === 0) return nothingToDo("as it is");
+    if (change.length === 0) return nothingToDo("up to date");
     await held.prove();
     const files = change.filter(({ path, content }) => content !== undefined && isOurs(path, back)).map(pathOf);
     await notePut(

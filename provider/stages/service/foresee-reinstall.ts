@@ -14,6 +14,6 @@ export const foreseeReinstall = stage(
         if (plan === undefined) return answer(plan, nothingToDo("nothing to change"));
         await tryReinstall(operation, plan, deadline);
         plan.notes.forEach((note) => operation.log.line(note, "quiet"));
-        return answer(plan, plan.restart ? "k0s is to be restarted" : "no restart is needed");
+        return answer(plan, plan.restart ? "k0s will be restarted" : "no restart is needed");
     },
 );

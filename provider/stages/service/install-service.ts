@@ -36,7 +36,7 @@ export async function withJoinToken<T>(operation: HostOperation, join: () => Pro
     } catch (error) {
         await retireJoinToken(operation, tokenId, commandDeadline()).catch((failure: unknown) => {
             operation.log.line(
-                `the join token could not be retired, it expires by itself: ${messageOf(failure)}`,
+                `the join token could not be invalidated and stays valid until it expires: ${messageOf(failure)}`,
                 "quiet",
             );
         });
@@ -49,7 +49,7 @@ export async function withJoinToken<T>(operation: HostOperation, join: () => Pro
 /** k0s asks the API once, which a controller that joins may take away for a moment; the node is done by now. */
 async function retirePatiently(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
-        stage: "retiring the join token",
+        stage: "invalidating the join token",
         host: operation.cluster.helper.address,
         deadline,
         seesItThrough: true,

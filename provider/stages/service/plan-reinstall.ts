@@ -87,8 +87,8 @@ export async function planReinstall(
                 : await wayBack(operation, { given: settings, lastGood: { ...lastGood, variables } }, back, deadline),
         settings,
         notes: [
-            ...unit.kept.map((name) => `${name} stays: the program named it, but its value there is not the program's`),
-            ...config.kept.map((path) => `${path} stays in k0s.yaml: the controller that helps has it too`),
+            ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
+            ...config.kept.map((path) => `${path} stays in k0s.yaml: the helper controller has it too`),
         ],
     };
 }
@@ -157,19 +157,18 @@ async function unitChange(
 ): Promise<UnitPlan> {
     const { kind, hostFacts } = operation;
     const [fixed] = unchangeableFlags(before, wanted);
-    if (fixed !== undefined)
-        throw refused(operation, `${fixed} is written into the service once, when it is installed`);
+    if (fixed !== undefined) throw refused(operation, `${fixed} cannot be changed after the service is installed`);
     const init = initOf(operation);
     const path = unitPath(init, kind);
     const content = (await operation.target.readFile(path, deadline))?.toString("utf8");
     const args = content === undefined ? undefined : argumentsIn(content, init);
     if (content === undefined || args === undefined || !isAsInstalled(args, kind)) {
-        throw refused(operation, `${path} is not as \`k0s install\` writes it`);
+        throw refused(operation, `${path} is not in the format that \`k0s install\` writes`);
     }
     // A drop-in with a command of its own would go on winning.
     const inForce = hostFacts.units[kind]?.args.slice(1) ?? [];
     if (args.length !== inForce.length || !args.every((arg, index) => arg.startsWith(inForce[index] ?? " "))) {
-        throw refused(operation, `${path} does not hold the command that k0s${kind} is started with`);
+        throw refused(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: result, needsRestart, kept } = unitAfter(args, before, wanted);
     if (result === args) return { change: undefined, back: [], needsRestart: false, args, kept };
@@ -278,9 +277,9 @@ async function requireFiles(operation: HostOperation, { content }: PlannedConten
     if (missing.length === 0) return;
     const names = missing.map(({ path, from }) => `${path} (${from})`).join(", ");
     const advice =
-        "Put them on this host, where the change is to stay, and run `pulumi up` again. " +
+        "Create them on this host or revert the change, then run `pulumi up` again. " +
         unchanged(operation.begunBefore);
-    throw refused(operation, `k0s.yaml would name files that are not there: ${names}`, { advice });
+    throw refused(operation, `k0s.yaml would refer to missing files: ${names}`, { advice });
 }
 
 function refused({ target, begunBefore }: HostOperation, what: string, more: Partial<ErrorDetails> = {}): RefusedError {

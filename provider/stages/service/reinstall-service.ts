@@ -46,7 +46,7 @@ export const rewriteService = stage(
         if (unit !== undefined) await putContent(operation, unit, deadline);
         // Also after a run that was killed in between: systemd would start what it read before.
         await target.service("reread", kind, deadline);
-        return unit === undefined ? nothingToDo("as it is") : unit.path;
+        return unit === undefined ? nothingToDo("up to date") : unit.path;
     },
 );
 
@@ -56,7 +56,7 @@ export const rewriteService = stage(
  * ask.
  */
 export const putBack = stage(
-    "putting the old settings back",
+    "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, { back }: ReinstallPlan, deadline: Deadline) => {
         const { target, kind, held } = operation;
@@ -92,10 +92,10 @@ export async function requireRestartable(operation: HostOperation): Promise<void
     const restart = mayRestart(members, own);
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
     const { data } = operation.hostFacts;
-    const why = data.etcdDatabase ? undefined : (etcdElsewhere(data) ?? "its etcd database is not there");
+    const why = data.etcdDatabase ? undefined : (etcdElsewhere(data) ?? "its etcd database is missing");
     if (restart.ok && why === undefined) {
         if (restart.withoutApi)
-            operation.log.line("nobody has a Kubernetes API until this controller is back", "quiet");
+            operation.log.line("the Kubernetes API is unavailable until this controller has restarted", "quiet");
         return;
     }
     throw new RefusedError({
@@ -109,7 +109,7 @@ export async function requireRestartable(operation: HostOperation): Promise<void
                   topic: "quorum",
               }
             : {
-                  advice: "k0s was not restarted: it could join anew, or start a new cluster. Take the change of its settings back.",
+                  advice: "k0s was not restarted: it could join as a new member or start a new cluster. Revert the change to its settings.",
                   topic: "broken-installation",
               }),
     });
@@ -136,7 +136,7 @@ export const waitForKubelet = stage(
     "waiting for kubelet",
     ({ timeouts }) => timeouts.ready,
     async (operation: HostOperation, deadline: Deadline) => {
-        if (!runsWorkloads(operation)) return nothingToDo("a plain controller has none");
+        if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no kubelet");
         const { target, cluster, nodeName, kind, peerAddress } = operation;
         await waitFor<true>({
             stage: "waiting for kubelet",
@@ -149,7 +149,7 @@ export const waitForKubelet = stage(
                 const isOpen = (await Promise.all(answers)).includes("open");
                 return isOpen ? { done: true } : { seen: `nothing listens on port ${port}` };
             },
-            advice: `Its reason is in the journal of k0s${kind}. Correct the settings, then run \`pulumi up\` again.`,
+            advice: `The cause is in the journal of k0s${kind}. Correct the settings, then run \`pulumi up\` again.`,
         });
     },
 );

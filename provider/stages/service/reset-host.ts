@@ -74,7 +74,7 @@ export const cleanFolders = stage(
 
 /** Where k0s is not installed there is no more on the host than what a join of ours put there before. */
 export const forgetMachine = stage(
-    "removing what we put there",
+    "removing managed files",
     COMMAND_SECONDS,
     async (machine: Machine, deadline: Deadline) => {
         const left = await takeAway(machine, deadline);

@@ -36,5 +36,5 @@ function whyIn(journal: string, { peerAddress, clusterFacts }: Starting): string
         .flatMap(({ peerHosts }) => peerHosts)
         .filter((address) => address !== peerAddress);
     if (!NO_ETCD.test(journal) || others.length === 0) return "The reason is in the lines above.";
-    return `Its etcd does not serve: see that k0s runs on the other controllers (${others.join(", ")}) and reaches them on port 2380.`;
+    return `Its etcd is not serving requests: check that k0s runs on the other controllers (${others.join(", ")}) and that this host reaches them on port 2380.`;
 }

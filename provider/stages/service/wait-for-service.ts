@@ -49,7 +49,7 @@ async function untilItAnswers(
             const { status } = await target.probe(paths, deadline);
             if (status.state !== "answers") {
                 await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
-                return { seen: `k0s does not answer: ${status.reason}` };
+                return { seen: `k0s is not responding: ${status.reason}` };
             }
             if (kind === "worker") return { done: true };
             const member = await ownMember(operation, deadline);

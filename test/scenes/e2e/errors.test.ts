@@ -24,7 +24,7 @@ describeEngine("an error that is expected", (start) => {
         engine.output.length = 0;
         await assert.rejects(engine.up(program([])));
         const summary = summaryOf(engine.output);
-        assert.equal(timesIn(summary, "deciding on 10.77.0.12: "), 1, summary);
+        assert.equal(timesIn(summary, "planning the operation on 10.77.0.12: "), 1, summary);
         assert.equal(timesIn(summary, "RefusedError"), 0, summary);
         assert.doesNotMatch(summary, /^\s+at /m);
         const [, path = ""] = /Runbook: ([^#\s]+)#quorum/.exec(summary) ?? [];

@@ -70,6 +70,9 @@ describe("hooks", function () {
         await world.rest();
         const soon = { ...outs, timeouts: { ...(outs["timeouts"] as object), connect: 5 } };
         const lines = await linesOf(() => World.kindOf("w1").delete(id, soon));
-        assert.ok(lines.includes("w1: not run, because nothing is done on the host: beforeRemove"), lines.join("\n"));
+        assert.ok(
+            lines.includes("w1: hooks skipped, because the host is left untouched: beforeRemove"),
+            lines.join("\n"),
+        );
     });
 });

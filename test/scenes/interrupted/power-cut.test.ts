@@ -58,8 +58,8 @@ describe("a controller that is restarted for other settings, while the only othe
                 sim.world.clock.after(0, () => c1.powerOff());
         });
         await assert.rejects(world.update("c2", id, outs, changed), (error: unknown) => {
-            assert.match(messageOf(error), /see that k0s runs on the other controllers \(10\.\d+\.\d+\.11\)/);
-            assert.match(messageOf(error), /old settings were put back, and it does not come up with them either/);
+            assert.match(messageOf(error), /check that k0s runs on the other controllers \(10\.\d+\.\d+\.11\)/);
+            assert.match(messageOf(error), /old settings were restored, but k0s does not come up with them either/);
             return true;
         });
         sim.onEvent(undefined);

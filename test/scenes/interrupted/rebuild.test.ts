@@ -128,7 +128,7 @@ describe("a node that was lost behind our back", function () {
         [
             "decision",
             (host) => host.files.write("/run/lock/k0sctl", "3 admin@laptop:4711"),
-            /^deciding on .*: k0sctl is running/,
+            /^planning the operation on .*: k0sctl is running/,
         ],
         ["check", (host) => Object.assign(host.options, { clockSkew: -600 }), /^pre-flight on .*: its clock is/],
     ];

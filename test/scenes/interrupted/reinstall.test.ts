@@ -116,7 +116,7 @@ describe("a change of k0s settings", function () {
         await assert.rejects(
             world.update("w1", made.id, made.outs, { installFlags: ["--profile=wrong"], timeouts: { api: 20 } }),
             (error: Error) => {
-                assert.match(error.message, /old settings were put back, and k0s runs with them/);
+                assert.match(error.message, /old settings were restored, and k0s runs with them/);
                 return true;
             },
         );
@@ -151,7 +151,7 @@ describe("a change of k0s settings", function () {
             );
         });
         assert.ok(
-            lines.some((line) => line.includes("putting the old settings back … done")),
+            lines.some((line) => line.includes("restoring the old settings … done")),
             lines.join("\n"),
         );
         assert.deepEqual(argsOf("c3"), before);
@@ -208,7 +208,11 @@ describe("a change of k0s settings", function () {
                 const outs = await world.update("c1", made.id, made.outs, { installFlags: ["--debug"] });
                 assert.deepEqual(settings(outs), ["ready", []]);
             });
-            assert.ok(lines.some((line) => line.endsWith("nobody has a Kubernetes API until this controller is back")));
+            assert.ok(
+                lines.some((line) =>
+                    line.endsWith("the Kubernetes API is unavailable until this controller has restarted"),
+                ),
+            );
             assert.ok(argsOf("c1").includes("--debug=true"));
             assert.deepEqual(world.sim.members(), members);
             await world.close();

@@ -183,7 +183,7 @@ describe("a cluster that was changed", () => {
 
     it("has the members of before and the one that was added", async () => {
         assert.equal(await verify(joined(), { added: memberId("c3") }), "3 healthy members");
-        await assert.rejects(verify(joined(), {}), /member f03 was not there before/);
+        await assert.rejects(verify(joined(), {}), /member f03 is unexpected/);
     });
 
     it("has the members of before without the one that was removed", async () => {

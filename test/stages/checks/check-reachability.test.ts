@@ -62,12 +62,12 @@ describe("the way to a new controller", () => {
         const { outcome, lines } = await check({}, {}, ["c4"], { c4: { probe: () => Promise.reject(off) } });
         assert.equal(outcome, "10 paths open");
         assert.deepEqual(lines, [
-            "not trying the way to this host from 10.0.0.4: connecting on 10.0.0.4: no connection to port 22",
+            "skipping the reachability check from 10.0.0.4: connecting on 10.0.0.4: no connection to port 22",
         ]);
     });
 
     it("is not tried from a listed controller that does not answer in its time, and is refused for any other failure", async () => {
-        const details = { stage: "looking at the host", host: "10.0.0.4", what: "no answer" };
+        const details = { stage: "probing the host", host: "10.0.0.4", what: "no answer" };
         const limits: number[] = [];
         const failing = (failure: Error): Partial<Host> => ({
             probe: (_paths, deadline) => {

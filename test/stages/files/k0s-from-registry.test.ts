@@ -169,7 +169,7 @@ describe("an address that the host will download from", () => {
         const blocked = download("blocked", "http://example.com:8080/k0s");
         assert.match(
             (await endOf(blocked, verifySource)) as string,
-            /example\.com:8080 is blocked; the download will tell/,
+            /example\.com:8080 is blocked; trying the download anyway/,
         );
     });
 });

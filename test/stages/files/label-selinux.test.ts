@@ -61,7 +61,7 @@ describe("labelling for SELinux", () => {
         given.material.rules.push({ type: "etc_t", pattern: "/etc/cni/.*" });
         await assert.rejects(labelSelinux(given.operation), (error: Error) => {
             assert.ok(error instanceof RefusedError);
-            assert.match(error.message, /\/etc\/cni\/\.\* is etc_t, k0s asks for container_file_t/);
+            assert.match(error.message, /\/etc\/cni\/\.\* is etc_t, k0s requires container_file_t/);
             return true;
         });
         assert.deepEqual(only(given.calls, "c3 material label"), []);

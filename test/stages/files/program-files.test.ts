@@ -83,7 +83,7 @@ describe("the program's files", () => {
         files.set("/opt/same", "same");
         await assert.rejects(checkFiles(operation), {
             message:
-                /^checking files on \S+: `files` would overwrite what pulumi-mke did not put there: \/srv\/app\/key\n.*Nothing was changed/,
+                /^checking files on \S+: `files` would overwrite files that pulumi-mke did not create: \/srv\/app\/key\n.*Nothing was changed/,
         });
         assert.deepEqual(only(calls, "w1 write"), []);
     });

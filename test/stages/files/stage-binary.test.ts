@@ -85,7 +85,7 @@ describe("staging k0s", () => {
         const arm = world({}, { hostFacts: blankHost("c3", { arch: "arm64" }) });
         await assert.rejects(stage(arm), (error: Error) => {
             assert.ok(error instanceof RefusedError);
-            assert.match(error.message, /the host is arm64, but 10\.0\.0\.1 could only lend a program for amd64/);
+            assert.match(error.message, /the host is arm64, but the k0s binary on 10\.0\.0\.1 is for amd64/);
             return true;
         });
         assert.deepEqual(ways(arm), []);
@@ -102,7 +102,7 @@ describe("staging k0s", () => {
 
     for (const [found, words] of [
         ["v1.30.0+k0s.0", /k0s is v1\.30\.0\+k0s\.0, wanted v1\.35\.4\+k0s\.0/],
-        [undefined, /k0s is not a k0s program that runs, wanted v1\.35\.4\+k0s\.0/],
+        [undefined, /k0s is not a working k0s binary, wanted v1\.35\.4\+k0s\.0/],
     ] as const) {
         it(`fails when what arrived is ${found ?? "no k0s"}, and knows that it is ours to take away`, async () => {
             const wrong = world({ version: "v1.35.4+k0s.0" }, { target: { k0sVersion: async () => found } });

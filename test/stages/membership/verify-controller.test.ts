@@ -76,7 +76,7 @@ describe("the new controller's own API server", () => {
     it("must not show another cluster", async () => {
         await assert.rejects(
             wait(joined({ kube: { clusterId: async () => "another" } })),
-            secondCluster(/shows cluster another/),
+            secondCluster(/belongs to cluster another/),
         );
     });
 
@@ -109,7 +109,7 @@ describe("waiting for the EtcdMember", () => {
         it(`does not end while its status is ${joinedState ?? "not written"}`, async () => {
             const world = scene();
             world.kube.etcdMembers = [etcdMember("c3", { joined: joinedState })];
-            await assert.rejects(wait(world), new RegExp(`EtcdMember c3 says Joined=${joinedState ?? "nothing"}`));
+            await assert.rejects(wait(world), new RegExp(`EtcdMember c3 reports Joined=${joinedState ?? "unset"}`));
         });
     }
 });

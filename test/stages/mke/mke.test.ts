@@ -150,7 +150,7 @@ describe("waiting for the MkeRelease", () => {
         const unknown = mkeScene({ config: mkeConfig({ hosts: [OTHER], version: "v9" }), releases: [release(false)] });
         assert.equal(
             await endOf(unknown, (operation) => waitForRelease(operation, addHost)),
-            "no MkeRelease is known to be v9",
+            "no MkeRelease found for v9",
         );
         const listed = mkeScene({ config: mkeConfig({ hosts: [OWN] }), releases: [release(false)] });
         assert.deepEqual(
@@ -163,7 +163,7 @@ describe("waiting for the MkeRelease", () => {
 describe("MKE's add-ons", () => {
     it("are at rest at once where the operator says that it looked", async () => {
         const world = mkeScene({ config: mkeConfig({ observedGeneration: 1 }), workloads: [workload("a")] });
-        assert.equal(await endOf(world, waitForAddons), "1 workload at rest");
+        assert.equal(await endOf(world, waitForAddons), "1 workload stable");
     });
 
     it("must stay at rest for a while where nothing says so", async () => {
@@ -171,12 +171,12 @@ describe("MKE's add-ons", () => {
         const world = mkeScene(objects);
         assert.match(
             warningOf(await endOf(world, waitForAddons, 0.03)),
-            /not complete, going on: .* not for long enough/,
+            /warning: incomplete, continuing: .* waiting to confirm/,
         );
         const { ADDONS_QUIET } = timing;
         try {
             Object.assign(timing, { ADDONS_QUIET: 1 });
-            assert.equal(await endOf(world, waitForAddons), "1 workload at rest");
+            assert.equal(await endOf(world, waitForAddons), "1 workload stable");
         } finally {
             Object.assign(timing, { ADDONS_QUIET });
         }
@@ -186,7 +186,7 @@ describe("MKE's add-ons", () => {
         const world = mkeScene({ config: mkeConfig(), workloads: [workload("a", { updated: 1 })] });
         assert.match(
             warningOf(await endOf(world, waitForAddons, 0.02)),
-            /not complete, going on: .*mke\/a has 1 of 2 replicas updated/,
+            /warning: incomplete, continuing: .*mke\/a has 1 of 2 replicas updated/,
         );
     });
 
@@ -209,7 +209,7 @@ describe("MKE's add-ons", () => {
             { config: mkeConfig(), workloads: [workload("a")] },
             { restart: () => Promise.reject(failure) },
         );
-        assert.equal(warningOf(await endOf(world, redistributeWorkloads)), "not complete, going on: 500");
+        assert.equal(warningOf(await endOf(world, redistributeWorkloads)), "warning: incomplete, continuing: 500");
     });
 });
 

@@ -51,7 +51,7 @@ describe("registry settings", () => {
         await sync(given);
         assert.ok(!given.files.has("/etc/k0s/containerd.toml"));
         assert.ok(!given.files.has("/etc/k0s/containerd.d/gvisor.toml"));
-        assert.deepEqual(notesOf(given), ["  not about registries, not copied: /etc/k0s/containerd.d/gvisor.toml"]);
+        assert.deepEqual(notesOf(given), ["  not registry settings, not copied: /etc/k0s/containerd.d/gvisor.toml"]);
     });
 
     it("in a file that is not TOML are not copied by guess, which is told", async () => {
@@ -64,7 +64,7 @@ describe("registry settings", () => {
         assert.match(told[0] ?? "", /registry\.toml of 10\.0\.0\.1 is not TOML \(line 3\): not copied$/);
         assert.match(
             told[1] ?? "",
-            /hosts\.toml of .* \(line 1\): certificates that it names elsewhere are not copied$/,
+            /hosts\.toml of .* \(line 1\): certificates that it references in other directories are not copied$/,
         );
         assert.doesNotMatch(given.lines.join(), /s3cret/);
     });
@@ -122,7 +122,7 @@ describe("the CA of the registry input", () => {
 
     it("replaces nobody's, and goes nowhere while no registry is named", async () => {
         const theirs = given(artifact, { [path]: "theirs" });
-        assert.match(String(await sync(theirs)), /ca\.crt is there already$/);
+        assert.match(String(await sync(theirs)), /ca\.crt already exists$/);
         assert.equal(theirs.files.get(path), "theirs");
         assert.equal(await sync(given({})), "4 files copied from 10.0.0.1");
     });

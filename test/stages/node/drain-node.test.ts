@@ -71,7 +71,7 @@ describe("draining a node", () => {
     it("leaves the Node of a machine alone that got the name while the turn to drain was waited for", async () => {
         const world = scene({ cluster: withMachine("machine-1") });
         world.kube.nodes = [...withMachine("machine-2").nodes];
-        await assert.rejects(cordonNode(world.operation), /Node c3 is another machine's by now: machine-2/);
+        await assert.rejects(cordonNode(world.operation), /Node c3 now belongs to machine machine-2/);
         assert.deepEqual(world.calls, ["kube node c3"]);
         world.kube.nodes = withMachine("machine-1").nodes.map((one) => ({ ...one, uid: `again-${one.uid}` }));
         await cordonNode(world.operation);

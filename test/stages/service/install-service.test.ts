@@ -134,7 +134,7 @@ describe("a join token", () => {
         const world = scene(stubborn);
         const error = await failureOf(world, () => Promise.reject(failed));
         assert.equal(error, failed);
-        assert.match(world.lines.join(), /could not be retired, it expires by itself: helper away/);
+        assert.match(world.lines.join(), /could not be invalidated and stays valid until it expires: helper away/);
         isSecret(world, error);
     });
 

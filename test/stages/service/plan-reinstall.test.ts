@@ -146,19 +146,27 @@ describe("what a change of settings needs", () => {
 
     const inputs = { installFlags: ["--debug"] };
     const refused: readonly [title: string, scene: () => Scene, says: RegExp][] = [
-        ["a drop-in has a command of its own", () => other("worker --theirs=1"), /does not hold the command/],
+        ["a drop-in has a command of its own", () => other("worker --theirs=1"), /does not contain the command/],
         [
             "a flag and its value are two words",
             () => worker("worker --taints a:NoSchedule", { inputs }),
-            /is not as `k0s/,
+            /is not in the format that `k0s/,
         ],
         [
             "systemd would exchange a part of a flag",
             () => worker("worker", { inputs: { installFlags: ["--theirs=$HOME"] } }),
             /a flag with `\$`/,
         ],
-        ["a flag is given by a short name", () => worker("worker -c=/etc/other.yaml", { inputs }), /is not as `k0s/],
-        ["there is no such file", () => without(worker("worker", { inputs })), /is not as `k0s install` writes it/],
+        [
+            "a flag is given by a short name",
+            () => worker("worker -c=/etc/other.yaml", { inputs }),
+            /is not in the format that `k0s/,
+        ],
+        [
+            "there is no such file",
+            () => without(worker("worker", { inputs })),
+            /is not in the format that `k0s install` writes/,
+        ],
         [
             "neither init system runs",
             () => worker("worker", { inputs }, { init: "other" }),
@@ -167,7 +175,7 @@ describe("what a change of settings needs", () => {
         [
             "the environment changes",
             () => worker("worker", { inputs: { installFlags: ["--env=A=1"] } }),
-            /--env is written/,
+            /--env cannot be changed/,
         ],
     ];
     for (const [title, made, says] of refused) {
@@ -238,7 +246,7 @@ describe("k0s's own word on a change of settings", () => {
         const before = [...made.files];
         await assert.rejects(attempt(made), (error: Error) => {
             assert.match(error.message, says);
-            assert.match(error.message, /Put them on this host.*Nothing was changed\.\nRunbook: .*#k0s-settings/);
+            assert.match(error.message, /Create them on this host.*Nothing was changed\.\nRunbook: .*#k0s-settings/);
             return true;
         });
         assert.deepEqual([...made.files], before);
@@ -250,7 +258,7 @@ describe("k0s's own word on a change of settings", () => {
         made.files.delete("/etc/k0s/audit.yaml");
         await refusedAndUntouched(
             made,
-            /files that are not there: \/etc\/k0s\/audit\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/,
+            /missing files: \/etc\/k0s\/audit\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/,
         );
         made.files.set("/etc/k0s/audit.yaml", "plugins: [{configuration: {kubeConfigFile: /etc/k0s/inner.conf}}]");
         await refusedAndUntouched(made, /not there: \/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);

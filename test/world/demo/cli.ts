@@ -11,7 +11,7 @@ const INSTALL_SECONDS = 20;
 
 export const HOW_TO_GET_PULUMI = [
     "There is no Pulumi CLI on PATH or in ~/.pulumi, and it could not be installed.",
-    "Install it as https://www.pulumi.com/docs/install says, for example",
+    "Install it (https://www.pulumi.com/docs/install), for example with",
     "  curl -fsSL https://get.pulumi.com | sh        (Linux, macOS)",
     "  brew install pulumi/tap/pulumi                (macOS)",
     "and run this again. With Go on PATH it is built from source instead.",
@@ -28,7 +28,9 @@ export async function obtainPulumi(say: (line: string) => void, signal: AbortSig
     signal.throwIfAborted();
     if (!(await succeeds("go", ["version"], "ignore", signal))) return undefined;
     const folder = join(folderOf(BUILT_VERSION), "bin");
-    say(`Not installed. Building Pulumi ${BUILT_VERSION} with Go into ${folder}: this takes minutes, once`);
+    say(
+        `Not installed. Building Pulumi ${BUILT_VERSION} with Go into ${folder}: this takes a few minutes the first time`,
+    );
     const built = await succeeds(
         "bash",
         [join(root, "test", "world", "tools", "build-pulumi.sh"), folder],

@@ -20,15 +20,15 @@ async function story(scene: Scene, engine: Engine): Promise<void> {
     const whole = scene.program({ controllers: ["c1", "c2", "c3"], workers });
     const withoutC3 = scene.program({ controllers: ["c1", "c2"], workers });
 
-    show.step("pulumi preview: the controller c1 would be adopted, c2 and c3, w1 and w2 would join it");
+    show.step("pulumi preview: plan to adopt controller c1 and add controllers c2, c3 and workers w1, w2");
     await changingNothing(scene, () => engine.preview(whole));
 
-    show.step("pulumi up: they do");
+    show.step("pulumi up: adopt c1 and join the four new nodes");
     await changingMembers(scene, () => engine.up(whole));
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2", "c3"], workers })}`);
 
     show.step(
-        'the machine of c3 dies; c3 gets the address of machine c4 and onUnreachable: "remove-from-cluster"; pulumi up',
+        'machine c3 dies. Point resource c3 at machine c4, set onUnreachable: "remove-from-cluster" and run pulumi up',
     );
     await scene.powerOff("c3");
     await changingMembers(scene, () =>
@@ -36,26 +36,24 @@ async function story(scene: Scene, engine: Engine): Promise<void> {
     );
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2", "c4"], workers })}`);
 
-    show.step(
-        "somebody stops k0s on c2, and c3 is deleted from the program; pulumi up: refused, for etcd would lose its quorum",
-    );
+    show.step("stop k0s on c2 and delete c3 from the program: pulumi up refuses, because etcd would lose quorum");
     scene.runApplication("shop", "c4");
     scene.stopK0s("c2");
     await changingNothing(scene, () => refused(engine, () => engine.up(withoutC3)));
     await inState(engine, ["c1", "c2", "c3"]);
-    show.detail("ok: refused with a reason and its entry in the runbook");
+    show.detail("ok: refused with a reason and a runbook link");
 
-    show.step("pulumi refresh: the drift is seen");
+    show.step("pulumi refresh: detect the drift on c2");
     await engine.refresh();
     show.detail(`ok: ${await driftOf(engine, "c2")}`);
 
-    show.step("pulumi up: c2 is repaired, and now c3 leaves");
+    show.step("pulumi up: repair c2, then remove c3");
     let changes: Readonly<Record<string, number | undefined>> = {};
     await changingMembers(scene, async () => ({ changes } = await engine.up(withoutC3)));
     if (changes["update"] !== 1) throw new UnexpectedError(`updated ${changes["update"] ?? 0} resources, expected 1`);
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2"], workers })}`);
 
-    show.step("pulumi destroy: c2 and the workers leave; c1, the last controller, is reset");
+    show.step("pulumi destroy: remove c2 and the workers, then reset c1, the last controller");
     await changingMembers(scene, () => engine.destroy());
     show.detail(`ok: ${scene.verifyEnd()}`);
 }
@@ -71,8 +69,8 @@ async function changingNothing(scene: Scene, action: () => Promise<unknown>): Pr
     const before = scene.picture();
     await action();
     const changed = differences(before, scene.picture());
-    if (changed.length > 0) throw new UnexpectedError(`changed, although nothing should be: ${changed.join(", ")}`);
-    show.detail("ok: nothing was changed, on no machine, in etcd or in Kubernetes");
+    if (changed.length > 0) throw new UnexpectedError(`unexpected changes: ${changed.join(", ")}`);
+    show.detail("ok: nothing changed on the machines, in etcd or in Kubernetes");
 }
 
 /** Fails unless the engine says why, that nothing was changed, and where to read on. */
@@ -84,7 +82,7 @@ async function refused(engine: Engine, action: () => Promise<unknown>): Promise<
         if (!isCommandError(error)) throw error;
         const text = engine.output.slice(said).join("");
         for (const words of REFUSAL) {
-            if (!text.includes(words)) throw new UnexpectedError(`the refusal does not say: ${words}`);
+            if (!text.includes(words)) throw new UnexpectedError(`the refusal does not contain: ${words}`);
         }
         return;
     }
@@ -134,7 +132,7 @@ async function main(): Promise<void> {
 
 /** What the engine had to say about its own failure was shown as it came. */
 function reasonOf(error: unknown): string {
-    if (isCommandError(error)) return "pulumi ended with an error, see above";
+    if (isCommandError(error)) return "pulumi failed, see above";
     return error instanceof Error ? error.message : String(error);
 }
 

@@ -138,7 +138,7 @@ export class Scene {
         this.assertClean(hosts);
         const { backups } = this.look(this.sim.find("c1"));
         same("the cluster's last backup on c1", backups.filter(isLast), ["c1-before-remove"]);
-        return `${namesOf(hosts).join(" ")} clean, as they were delivered; on c1 the last ${backups.length} backups stay`;
+        return `${namesOf(hosts).join(" ")} clean; c1 keeps the last ${backups.length} backups`;
     }
 
     close(): Promise<void> {

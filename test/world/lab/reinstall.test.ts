@@ -92,7 +92,7 @@ describeOnLab("other settings for nodes of a real cluster", (lab) => {
         const moreOfWorkers = { ...MORE.moreOfWorkers, installFlags, timeouts: { ready: 90 } };
         assert.match(
             await lab().refusalOf({ ...NODES, ...MORE, moreOfWorkers }),
-            /nothing listens on port 10250.*Its old settings were put back, and k0s runs with them/s,
+            /nothing listens on port 10250.*Its old settings were restored, and k0s runs with them/s,
         );
         assert.match(await commandOf(w1), /--max-pods=100/);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });

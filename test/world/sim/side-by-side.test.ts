@@ -41,7 +41,7 @@ describe("a worker's join beside the removal of the controller that it could joi
         sim.find("c1").firewall({ port: 6443, from: sim.find("w1").address });
         const removing = run.delete("controller", id, properties).catch((error: unknown) => error as Error);
         await sim.until("the removal waits", () =>
-            says(/c1: (waiting for what this run does on w1|comparing versions)/),
+            says(/c1: (waiting for this run's operations on w1|comparing versions)/),
         );
         assert.equal(apiServerOf("w1"), undefined);
         sim.find("c1").clearFirewall();
