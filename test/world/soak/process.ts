@@ -53,6 +53,10 @@ export class ProviderProcess {
         return this.ofKind(kind);
     }
 
+    get bootstrap(): NodeProvider {
+        return (this.load("bootstrap-provider") as { bootstrapProvider: NodeProvider }).bootstrapProvider;
+    }
+
     /** As SIGSTOP: none of its timers fires. Its connections are held by a `Relay`. */
     suspend(): void {
         this.held ??= [];

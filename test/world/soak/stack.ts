@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Bag } from "../../../provider/model/bag";
+import { type Bag, bagOf, textOf } from "../../../provider/model/bag";
 import { kindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
@@ -79,7 +79,9 @@ export class Stack {
                 const dependsOn = options.dependencies?.get(name) ?? [];
                 const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(
                     (results) =>
-                        results.every(Boolean) && !command.isAborted && this.apply(command, name, args, dependsOn),
+                        results.every(Boolean) &&
+                        !command.isAborted &&
+                        this.apply(command, name, this.withTicket(args), dependsOn),
                 );
                 steps.set(name, step);
             }
@@ -92,7 +94,7 @@ export class Stack {
         return this.run(async (command) => {
             const readOne = ([node, kept]: [string, Kept]): Promise<boolean> =>
                 this.step(command, { node, what: "read", before: kept }, async () => {
-                    const { id, props } = await providerOf(command, kept.outs).read(kept.id, kept.outs);
+                    const { id, props } = await providerOf(command, node, kept.outs).read(kept.id, kept.outs);
                     return id === undefined || props === undefined ? undefined : { ...kept, id, outs: props };
                 });
             await Promise.all(this.resources().map(readOne));
@@ -131,8 +133,17 @@ export class Stack {
         return [...this.state, ...[...this.replaced].map(([kept, name]): [string, Kept] => [name, kept])];
     }
 
+    /** The program ran against mocks, which use the name of the bootstrap resource as its ID. */
+    private withTicket(args: Bag): Bag {
+        const intent = bagOf(args["intent"]);
+        const { id, urn } = bagOf(intent["ticket"]);
+        return id === undefined
+            ? args
+            : { ...args, intent: { ...intent, ticket: { id: this.state.get(textOf(id))?.id, urn } } };
+    }
+
     private async apply(command: Command, node: string, args: Bag, dependsOn: readonly string[]): Promise<boolean> {
-        const provider = providerOf(command, args);
+        const provider = providerOf(command, node, args);
         const kept = this.state.get(node);
         const { inputs, failures } = await provider.check(kept?.inputs ?? {}, args);
         assert.deepEqual(failures, [], "the program is one that the provider takes");
@@ -176,7 +187,7 @@ export class Stack {
 
     private remove(command: Command, node: string, before: Kept): Promise<boolean> {
         return this.step(command, { node, what: "delete", before }, async () => {
-            await providerOf(command, before.outs).delete(before.id, before.outs);
+            await providerOf(command, node, before.outs).delete(before.id, before.outs);
             return undefined;
         });
     }
@@ -218,6 +229,6 @@ interface Step extends Omit<Outcome, "error"> {
     readonly goal?: Pick<Kept, "inputs" | "dependsOn">;
 }
 
-function providerOf({ process }: Command, { role }: Bag): NodeProvider {
-    return process.provider(kindOf(role));
+function providerOf({ process }: Command, name: string, { role }: Bag): NodeProvider {
+    return name.endsWith("-bootstrap") ? process.bootstrap : process.provider(kindOf(role));
 }

@@ -229,8 +229,10 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     /** Neither data nor token: a cluster of its own, without complaint. */
     private bootstrap(): void {
         const ca = this.host.files.text(`${this.config.dataDir}/pki/ca.crt`);
-        const known = this.world.clusters.find(({ pki }) => pki.ca === ca)?.pki;
-        const cluster = new SimCluster(this.world, known ?? this.world.pkis.take());
+        const known = this.world.clusters.find(({ pki }) => pki.ca === ca);
+        // A k0s that was stopped before its etcd started has created only the CA.
+        const cluster =
+            known?.etcd.members.length === 0 ? known : new SimCluster(this.world, known?.pki ?? this.world.pkis.take());
         this.writePki(cluster);
         this.later(TIMING.bootstrapEtcd, () => this.startEtcd(cluster, this.bootstrapEtcd(cluster).id));
         this.later(TIMING.bootstrapApi, () => {

@@ -1,0 +1,18 @@
+import type { Topic } from "../../../provider/model/topics";
+import type { SimEvent } from "../../world/sim";
+import type { Site } from "../../world/soak/site";
+
+export interface BootstrapCase {
+    readonly title: string;
+    /** The runbook section whose advice the case follows. */
+    readonly topic?: Topic;
+    readonly play: (site: Site) => Promise<void>;
+}
+
+export const ONE = ["c1"];
+export const TWO = ["c1", "c2"];
+export const THREE = ["c1", "c2", "c3"];
+
+export function isStart({ what, values }: SimEvent): boolean {
+    return what === "service" && values?.["ACTION"] === "start";
+}

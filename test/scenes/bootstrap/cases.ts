@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import { parse } from "yaml";
+import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
+import { releaseUrls } from "../../../provider/stages/files/release-binary";
+import { K0S_VERSION } from "../../world/sim";
+import { k0sProgram } from "../../world/sim/model/k0s-program";
+import { Site, type SiteProgram } from "../../world/soak/site";
+import { type BootstrapCase, isStart, ONE, THREE, TWO } from "./case";
+import { ONCE_CASES } from "./once-cases";
+
+const ON_HOST: SiteProgram = {
+    environment: { HTTP_PROXY: "http://proxy" },
+    files: { "/etc/app/key": { content: "k3y", owner: "kube-apiserver" } },
+    hooks: { beforeAdd: ["touch /opt/before"], afterAdd: ["touch /opt/after"] },
+};
+const WRITTEN = ["/etc/app/key", "/etc/pulumi-mke/k0s.env"];
+
+function accessOn({ sim }: Site, name: string): string {
+    return apiAccessOf(parse(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? ""));
+}
+
+function existing({ sim }: Site, paths: readonly string[]): string[] {
+    return paths.filter((path) => sim.find("c1").files.exists(path));
+}
+
+/** Kills a bootstrap at every `stride`th change, each time on new machines, and runs it again. */
+async function killEverywhere(stride: number, between: (site: Site) => unknown): Promise<void> {
+    for (let at = stride; ; at += stride) {
+        const wasKilled = await Site.use(at, async (site) => {
+            if (!(await site.killedUp(ONE, (_, count) => count === at, ON_HOST))) return false;
+            await between(site);
+            assert.equal(await site.tryUp(ONE, ON_HOST), "", `killed at change ${at}`);
+            site.assertCluster(ONE);
+            assert.deepEqual(
+                site.markerOn("c1")?.put?.files.filter((path) => WRITTEN.includes(path)),
+                WRITTEN,
+            );
+            assert.deepEqual(existing(site, ["/opt/after"]), ["/opt/after"]);
+            return true;
+        });
+        if (!wasKilled) return assert.ok(at > 20, `a bootstrap made fewer than ${at} changes`);
+    }
+}
+
+export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
+    {
+        title: "creates a load-balanced cluster, copying binaries outside the lock, and then has nothing to do",
+        async play(site) {
+            await site.up(THREE);
+            site.assertCluster(THREE);
+            assert.deepEqual(
+                THREE.map((name) => accessOn(site, name)),
+                THREE.map(() => "node-local"),
+            );
+            const onJoiners = site.sim.events.filter(
+                ({ host, what }) => host !== "c1" && /^(upload-finish|install-service)$/.test(what),
+            );
+            assert.deepEqual(
+                onJoiners.map(({ what }) => what),
+                ["upload-finish", "upload-finish", "install-service", "install-service"],
+            );
+            const { changes } = site;
+            await site.refresh();
+            await site.up(THREE);
+            assert.equal(site.changes, changes);
+        },
+    },
+    {
+        title: "removes the binaries that it copied for joins that are then refused @long",
+        async play(site) {
+            site.sim.find("c1").firewall({ port: 2380 });
+            assert.match(await site.tryUp(THREE), /2380/);
+            assert.ok(site.sim.events.some(({ what }) => what === "upload-finish"));
+            assert.deepEqual(
+                ["c2", "c3"].flatMap((name) => site.sim.find(name).files.list("/usr/local/bin")),
+                [],
+            );
+        },
+    },
+    {
+        title: "uses an external address instead of node-local load balancing, also without kubelets @long",
+        async play(site) {
+            site.sim.balancer("10.91.0.9", TWO);
+            await site.up(TWO, {
+                role: "controller",
+                dataDir: "/data/k0s",
+                k0sConfig: { spec: { api: { externalAddress: "10.91.0.9" } } },
+            });
+            site.assertCluster(TWO);
+            assert.doesNotMatch(site.sim.find("c1").files.text("/etc/k0s/k0s.yaml") ?? "", /nodeLocal/);
+        },
+    },
+    {
+        title: "lets k0sConfig disable node-local load balancing @long",
+        async play(site) {
+            await site.up(ONE, { k0sConfig: { spec: { network: { nodeLocalLoadBalancing: { enabled: false } } } } });
+            assert.equal(accessOn(site, "c1"), "controllers");
+        },
+    },
+    {
+        title: "destroys its cluster and creates another on the same hosts @long",
+        async play(site) {
+            await site.up(TWO, { ...ON_HOST, onDestroy: "reset" });
+            await site.destroy();
+            assert.deepEqual(existing(site, [...WRITTEN, "/usr/local/bin/k0s", "/etc/pulumi-mke"]), []);
+            await site.up(TWO);
+            assert.equal(site.sim.world.clusters[1]?.etcd.voters.length, 2);
+        },
+    },
+    {
+        title: "rejects a release with the wrong checksum, and destroy cleans the host",
+        async play(site) {
+            site.sim.world.downloads.set(releaseUrls(K0S_VERSION, "amd64").binary, k0sProgram("v1.36.0+k0s.0"));
+            assert.match(await site.tryUp(ONE, ON_HOST), /sha256 of the download/);
+            assert.deepEqual(existing(site, [...WRITTEN, "/usr/local/bin/k0s"]), ["/etc/app/key"]);
+            await site.destroy();
+            assert.deepEqual(existing(site, [...WRITTEN, "/etc/pulumi-mke"]), []);
+        },
+    },
+    {
+        title: "resumes with corrected inputs after k0s failed to start @long",
+        async play(site) {
+            site.sim.host("c7", { address: "10.91.0.17", cgroup: 1 });
+            assert.match(await site.tryUp(["c7"]), /cgroup v2 is required/);
+            assert.equal(site.changes, 0);
+            const flag = "--ignore-pre-flight-checks";
+            const k0sConfig = { spec: { network: { podCIDR: "fd10::/108" } } };
+            const inputs = { preflight: { cgroupV2: false }, installFlags: [flag] };
+            assert.match(await site.tryUp(["c7"], { ...inputs, k0sConfig }), /k0s does not stay up/);
+            await site.up(["c7"], { ...inputs, installFlags: [flag, "--debug"] });
+            site.assertCluster(["c7"]);
+            assert.ok(site.sim.find("c7").units.installed?.args.includes("--debug"));
+        },
+    },
+    {
+        title: "keeps the etcd data of an unfinished bootstrap through a destroy, and finishes it later",
+        async play(site) {
+            assert.ok(await site.killedUp(ONE, isStart));
+            await site.wait();
+            await site.destroy();
+            await site.up(ONE);
+            site.assertCluster(ONE);
+        },
+    },
+    ...ONCE_CASES,
+    { title: "resumes after a kill at any change @long", play: () => killEverywhere(1, () => undefined) },
+    {
+        title: "resumes after a kill at every third change, a reboot and the loss of the state @long",
+        play: () =>
+            killEverywhere(3, (site) => {
+                site.stack.state.clear();
+                site.sim.find("c1").powerOff();
+                site.sim.find("c1").powerOn();
+                return site.wait();
+            }),
+    },
+];

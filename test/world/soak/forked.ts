@@ -1,0 +1,41 @@
+/** Fake timers need a process of their own. The test sends it a case's index, and receives the failure or "". */
+import { type ChildProcess, fork } from "node:child_process";
+import { inspect } from "node:util";
+import { hurryTime } from "./time";
+
+export class ForkedCases {
+    private child: ChildProcess | undefined;
+
+    /** `runner`: a script that calls `serveCases`. */
+    constructor(private readonly runner: string) {}
+
+    async run(index: number): Promise<void> {
+        if (this.child?.connected !== true)
+            this.child = fork(this.runner, { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+        const child = this.child.removeAllListeners("exit").removeAllListeners("message");
+        const failure = await new Promise<string>((resolve) => {
+            child
+                .once("message", resolve)
+                .once("exit", () => resolve("the runner exited"))
+                .send(index);
+        });
+        if (failure !== "") throw new Error(failure);
+    }
+
+    close(): void {
+        this.child?.kill();
+    }
+}
+
+export function serveCases(run: (index: number) => Promise<void>): void {
+    hurryTime();
+    // Each simulated provider process adds a listener.
+    for (const stream of [process.stdout, process.stderr]) stream.setMaxListeners(0);
+    process.on("disconnect", () => process.exit());
+    process.on("message", (index: number) => {
+        run(index).then(
+            () => process.send?.(""),
+            (error: unknown) => process.send?.(error instanceof Error ? error.stack : inspect(error)),
+        );
+    });
+}
