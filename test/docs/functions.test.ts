@@ -24,7 +24,7 @@ describe("docs/functions.md", () => {
 
     it("describes each field of the answer", () => {
         const text = readFileSync(join(root, PAGE), "utf8");
-        const rows = text.slice(text.indexOf("## What a cluster is like")).match(/^\| `.*?\|/gm) ?? [];
+        const rows = text.slice(text.indexOf("## `getCluster`")).match(/^\| `.*?\|/gm) ?? [];
         const described = rows.flatMap((row) => [...row.matchAll(/`(\w+)`/g)].map(([, name]) => name));
         assert.deepEqual(described.sort(), Object.keys(FIELDS).sort());
     });
