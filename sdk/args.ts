@@ -8,148 +8,210 @@ import type { K0sConfig } from "./k0s-config";
 
 /** Version and source of the k0s binary. A change affects a running node only with `upgrade: "in-place"`. */
 export interface K0sArgs {
-    /** Version to install, e.g. `v1.36.3+k0s.2`. Default: the version of the controller that helps. */
+    /** k0s version to install, 1.32 or newer, e.g. `v1.36.3+k0s.2`. Default: the version of an existing controller. */
     version?: Input<string>;
-    /** URL that the host itself fetches the program from, https, or http together with `sha256`. Stored as a secret where it has a login or a query. Default: copied from the controller that helps. Error: together with `localPath`. */
+    /**
+     * URL from which the host downloads the k0s binary. An `http://` URL requires `sha256`. Stored as a secret if it
+     * contains credentials or a query. Cannot be combined with `localPath` or `ociArtifact`. Default: the binary is
+     * copied from an existing controller.
+     */
     downloadUrl?: Input<string>;
-    /** SHA-256 of the program, 64 hexadecimal digits. Error: without `downloadUrl` or `localPath`. Default: not compared. */
+    /**
+     * Expected SHA-256 of the k0s binary, 64 hexadecimal digits. Requires `downloadUrl` or `localPath`. Default: not
+     * verified.
+     */
     sha256?: Input<string>;
-    /** Path of a k0s program on the machine that runs Pulumi, absolute or from the project's folder. Error: together with `downloadUrl`. */
+    /**
+     * Path of a k0s binary on the machine that runs Pulumi, absolute or relative to the project directory. Cannot be
+     * combined with `downloadUrl` or `ociArtifact`. Default: none.
+     */
     localPath?: Input<string>;
-    /** OCI artifact that holds the program, `registry/path:tag` or `registry/path@sha256:…`; read with `registry`. Error: together with `downloadUrl` or `localPath`. */
+    /**
+     * OCI artifact that contains the k0s binary: `registry/path:tag` or `registry/path@sha256:…`. Pulled with the
+     * `registry` settings. Cannot be combined with `downloadUrl` or `localPath`. Default: none.
+     */
     ociArtifact?: Input<string>;
-    /** Path of the program on the host. Default `/usr/local/bin/k0s`, which becomes `/opt/bin/k0s` on Flatcar. Error: not absolute, or inside `dataDir`. */
+    /**
+     * Path of the k0s binary on the host. Must be absolute and outside `dataDir`. Default `/usr/local/bin/k0s`, or
+     * `/opt/bin/k0s` on Flatcar.
+     */
     installPath?: Input<string>;
 }
 
-/** Emptying a node before it is removed. */
+/** How the node is drained before removal. A change applies to later operations. */
 export interface DrainArgs {
-    /** False: the node is neither cordoned nor drained before it is removed. Default true. */
+    /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
     enabled?: Input<boolean>;
     /** Seconds to wait for evictions, and then again for volumes to detach. Excludes the wait for other drains. Default 300. */
     timeout?: Input<number>;
-    /** Seconds that a pod gets to end; -1 = what the pod itself says. Default -1. */
+    /** Termination grace period of evicted pods in seconds; -1 uses each pod's own value. Default -1. */
     gracePeriod?: Input<number>;
-    /** `continue`: a drain that fails is reported and the removal goes on, as with `mkectl`. `fail`: the removal ends there. Default `continue`. */
+    /**
+     * What to do if the drain fails. `continue` logs a warning and removes the node with its remaining pods, as mkectl
+     * does. `fail` aborts the removal. Default `continue`.
+     */
     onFailure?: Input<"continue" | "fail">;
-    /** How many nodes of the cluster drain at a time, also where other processes drain. Default 1. */
+    /**
+     * Maximum number of nodes draining at once in the cluster, including those of other stacks. Must be at least 1.
+     * Default 1.
+     */
     concurrency?: Input<number>;
 }
 
 /**
- * Backups of the cluster before and after its etcd members change. By default `k0s backup` runs on the controller that
- * helps and stays there (mode 0600, the last five are kept).
+ * Cluster backups before and after each etcd membership change. A change applies to later operations. By default,
+ * `k0s backup` runs on an existing controller, which keeps the last five archives (mode 0600).
  */
 export interface BackupArgs {
-    /** No backups. Default false. */
+    /** Skip the backups. Cannot be combined with `directory`. Default false. */
     skip?: Input<boolean>;
-    /** Directory on the machine that runs Pulumi to stream them to, absolute or from the project's folder. Default: they stay on the controller. Error: neither `passphrase` nor `unencrypted`. */
+    /**
+     * Directory for backups on the machine that runs Pulumi, absolute or relative to the project directory. Requires
+     * `passphrase` or `unencrypted`. Default: backups stay on the controller.
+     */
     directory?: Input<string>;
-    /** Encrypts what goes into `directory`, for the `age` tool; 12 bytes or more. Stored as a secret. */
+    /**
+     * Passphrase that encrypts backups in `age` format. Must be at least 12 bytes. Requires `directory`. Stored as a
+     * secret. Default: none.
+     */
     passphrase?: Input<string>;
-    /** Writes into `directory` without encryption. A backup holds the cluster's keys. Default false. */
+    /** Write backups to `directory` without encryption. They contain the cluster's private keys. Default false. */
     unencrypted?: Input<boolean>;
 }
 
-/** The lock that keeps operations on one cluster apart. */
+/** Settings of the lock that prevents conflicting operations on a cluster. A change applies to later operations. */
 export interface LockArgs {
-    /** Take over a lock of another stack once its holder has not renewed it for longer than it lives, instead of failing. Default false. */
+    /** Take over another stack's expired lock instead of failing. Default false. */
     adoptStale?: Input<boolean>;
 }
 
-/** How to read from the registry of `k0s.ociArtifact`, and the certificate authority that the hosts are to trust for it. */
+/**
+ * Credentials and CA certificate of the registry that serves `k0s.ociArtifact`. Hosts are configured to trust this CA
+ * for the registry. A change applies to later operations.
+ */
 export interface RegistryArgs {
-    /** Login name. Default: MkeConfig's, else none. Error: without `password`. */
+    /** Registry user name. Requires `password`. Default: from MkeConfig, otherwise anonymous access. */
     username?: Input<string>;
-    /** Its password or token. Stored as a secret. Default: MkeConfig's, else none. Error: without `username`. */
+    /** Registry password or token. Requires `username`. Stored as a secret. Default: from MkeConfig, otherwise none. */
     password?: Input<string>;
-    /** Certificate of the authority that the registry's own is issued by, PEM. Default: MkeConfig's, else the system's. Error: not PEM. */
+    /** CA certificate of the registry. Must be PEM. Default: from MkeConfig, otherwise the system trust store. */
     caCertificate?: Input<string>;
 }
 
-/** For MKE 4 clusters; without effect where there is no MkeConfig. */
+/** MKE 4 settings, ignored if the cluster has no MkeConfig. A change applies to later operations. */
 export interface MkeArgs {
-    /** `ssh.keyPath` of the host's entry in MkeConfig: a path where mkectl runs. Default: that of another entry of the same role. */
+    /**
+     * `ssh.keyPath` of the host's entry in MkeConfig: a path on the machine that runs mkectl. Default: copied from
+     * another entry, preferably of the same role.
+     */
     keyPath?: Input<string>;
-    /** Restart MKE's own workloads after controllers came or went, so that they spread over all of them. Default true. */
+    /**
+     * Restart MKE's workloads after a controller is added or removed, to spread them across all controllers. Default
+     * true.
+     */
     redistributeWorkloads?: Input<boolean>;
 }
 
 /**
- * Commands for the host's `sh`, run as root, in their order, each until it ends. They run again after an interruption, so write them so that they
- * may. What they say is in the log, without values of the program that may be secret; a command with a secret in it is
- * `pulumi.secret("…")`. Default of each: none. Error: an empty command.
+ * Commands that run on the host in order, as root, with `sh`. They must be non-empty and idempotent: an interrupted
+ * hook runs again. Output is logged with known secrets redacted. Wrap a command that contains a secret in
+ * `pulumi.secret("…")`.
  */
 export interface HookArgs {
-    /** Before anything is changed for a join. Where one fails, nothing is. */
+    /**
+     * Commands to run before the join. A failure aborts the join before the provider changes anything. Default: none.
+     */
     beforeAdd?: Input<readonly Input<string>[]>;
-    /** Once the node is Ready. Where one fails, the next `pulumi up` runs them again. */
+    /**
+     * Commands to run after the node has joined. After a failure, the next `pulumi up` runs them again. Default: none.
+     */
     afterAdd?: Input<readonly Input<string>[]>;
-    /** Before anything is changed for a removal. Where one fails, nothing is. Like the next ones from the state: the program may be gone. */
+    /**
+     * Commands to run before the removal, as stored by the last `pulumi up`. A failure aborts the removal before the
+     * provider changes anything. Default: none.
+     */
     beforeRemove?: Input<readonly Input<string>[]>;
-    /** Once the node has left the cluster and k0s was reset. Where one fails, the next `pulumi up` runs them again. */
+    /**
+     * Commands to run after the node has left the cluster and k0s was reset, as stored by the last `pulumi up`. After
+     * a failure, the next `pulumi up` runs them again. Default: none.
+     */
     afterRemove?: Input<readonly Input<string>[]>;
 }
 
-/** A file on the host: one of the machine that runs Pulumi, or one with a content of the program. */
+/** A file to write on the host. Requires exactly one of `source` and `content`. */
 export interface FileArgs {
-    /** Path where Pulumi runs, of a file of any size. Default: none. Error: it cannot be read; together with `content`, or neither. */
+    /**
+     * Path of a file to upload from the machine that runs Pulumi. Must be readable, and may be of any size. Cannot be
+     * combined with `content`.
+     */
     source?: Input<string>;
-    /** SHA-256 of `source`, 64 hexadecimal digits. Default: the program reads the file, once for all nodes. Error: without `source`. */
+    /**
+     * SHA-256 of the source file, 64 hexadecimal digits. Requires `source`. Default: computed by reading the file once
+     * per run.
+     */
     sha256?: Input<string>;
-    /** What is to be in it. Stored as a secret. Default: none. */
+    /** Content of the file. Stored as a secret. Cannot be combined with `source`. */
     content?: Input<string>;
-    /** Permissions, octal: `"0644"`. Default `"0600"`. Error: a number. */
+    /** File permissions. Must be an octal string such as `"0644"`. Default `"0600"`. */
     mode?: Input<string>;
-    /** Its user, a name that the host has or a number. Default `root`. */
+    /** Owner of the file: a user name on the host, or a UID. Default `root`. */
     owner?: Input<string>;
-    /** Its group, the same. Default `root`. */
+    /** Group of the file: a group name on the host, or a GID. Default `root`. */
     group?: Input<string>;
 }
 
-/** Limits of the waits, in seconds. */
+/** Timeouts in seconds. A change applies to later operations. */
 export interface TimeoutArgs {
-    /** Until the target answers by SSH. Default 300. */
+    /** Seconds to wait for the host to accept an SSH connection. Default 300. */
     connect?: Input<number>;
-    /** Until the lock of the cluster or node is ours; 0 = fail at once. Default 600. */
+    /** Seconds to wait for the cluster or node lock; 0 fails immediately if the lock is held. Default 600. */
     lock?: Input<number>;
-    /** For the k0s program to arrive on the host. Default 600. */
+    /** Seconds to wait for the k0s binary to be transferred to the host. Default 600. */
     binary?: Input<number>;
-    /** From the start of the service to a voting etcd member. Default 300 (6 to 10 s were observed). */
+    /** Seconds to wait for a new controller to become a voting etcd member after its service starts. Default 300. */
     etcdJoin?: Input<number>;
-    /** Until the Node is registered and Ready. Default 600. */
+    /** Seconds to wait for the Node to register and become Ready. Default 600. */
     ready?: Input<number>;
-    /** Until the member has left etcd, and again until finalizers release the deleted Node. Default 360 (3 s were observed, 296 s for a dead host). */
+    /**
+     * Seconds to wait for the member to leave etcd, and then again for finalizers to release the deleted Node. Default
+     * 360.
+     */
     leave?: Input<number>;
-    /** Until the API answers again after a change of etcd's members. Default 600. */
+    /** Seconds to wait for the Kubernetes API to respond after an etcd membership change. Default 600. */
     api?: Input<number>;
-    /** For the service to stop. Default 120. */
+    /** Seconds to wait for the k0s service to stop. Default 120. */
     stop?: Input<number>;
-    /** For `k0s reset`. Default 300. */
+    /** Seconds to wait for `k0s reset`. Default 300. */
     reset?: Input<number>;
-    /** For one backup. Default 600. */
+    /** Seconds to wait for one backup. Default 600. */
     backup?: Input<number>;
-    /** Until MKE's release is Ready and its add-ons have scaled. Default 900. */
+    /** Seconds to wait for MKE's release to become Ready and its add-ons to scale. Default 900. */
     addons?: Input<number>;
-    /** For the commands of one hook together. Default 300. */
+    /** Seconds to wait for all commands of one hook. Default 300. */
     hook?: Input<number>;
-    /** For all of `files` to arrive on the host. Default 3600. */
+    /** Seconds to wait for all `files` to be uploaded. Default 3600. */
     files?: Input<number>;
 }
 
-/** What the host must have before anything is installed; `false` turns a check off. */
+/** Requirements that are checked before anything is installed. A change applies to later operations. */
 export interface PreflightArgs {
-    /** Whether the Linux must be one of those that MKE 4 supports and k0s runs on. Default true. */
+    /** Require a Linux distribution that MKE 4 supports and k0s runs on. Default true. */
     os?: Input<boolean>;
-    /** CPUs. Default 1. */
+    /** Minimum number of CPUs, or `false` to skip the check. Default 1. */
     minCpus?: Input<number | false>;
-    /** MiB of memory. Default 900. */
+    /** Minimum memory in MiB, or `false` to skip the check. Default 900. */
     minMemoryMiB?: Input<number | false>;
-    /** MiB free where `dataDir` is or will be. Default 1700. */
+    /** Minimum free space in MiB on the file system of `dataDir`, or `false` to skip the check. Default 1700. */
     minDiskMiB?: Input<number | false>;
-    /** Require cgroup v2 when installing k0s 1.35 or later. Default true. Error: false without `--ignore-pre-flight-checks` among `installFlags`. */
+    /**
+     * Require cgroup v2 when installing k0s 1.35 or later. `false` requires `--ignore-pre-flight-checks` in
+     * `installFlags`. Default true.
+     */
     cgroupV2?: Input<boolean>;
-    /** Seconds that its clock and the API server's may differ by, as k0sctl has it. Default 30. */
+    /**
+     * Maximum difference in seconds between the clocks of the host and the API server, or `false` to skip the check.
+     * Default 30.
+     */
     maxClockSkew?: Input<number | false>;
     /**
      * How many other workers may be NotReady when this node joins, or when this controller is removed: a count, or a percentage of the
@@ -158,64 +220,104 @@ export interface PreflightArgs {
     maxNotReadyWorkers?: Input<number | string>;
 }
 
-/** Inputs that both kinds of node have. */
+/** Inputs common to controllers and workers. */
 export interface NodeArgs {
-    /** Address or name of the machine, without user and port. The machine's identity: another host is another node. Error: two resources of a program with one host. */
+    /**
+     * IP address or host name of the machine, without user or port. Must be unique among the program's nodes. Changing
+     * it replaces the node, which drains and resets the old host.
+     */
     host: Input<string>;
-    /** How to log in. Default: root, port 22, with the agent of the process. */
+    /**
+     * SSH settings for the host. A change never replaces the node. Default: root on port 22, using the agent at
+     * `SSH_AUTH_SOCK`.
+     */
     connection?: Input<ConnectionArgs>;
-    /** The cluster to join, or to leave. */
+    /** The cluster that the node belongs to, and how to reach its controllers. A change never replaces the node. */
     cluster: Input<ClusterArgs>;
-    /** Name of the Node: lower-case letters, digits, `-` and `.`. Default: the machine's host name in lower case. Another name is another node. */
+    /**
+     * Name of the Kubernetes Node: at most 63 lower-case letters, digits, `-` and `.`. Renaming replaces the node,
+     * which drains and resets the host. Default: the machine's host name in lower case.
+     */
     nodeName?: Input<string>;
-    /** IP address for etcd's peers and the kubelet, or one of each family, the primary one first: `10.0.0.12,fd00::12`. Default: `host` if it is an address of the machine, else found on it. Another address is another node, unless it is a worker. */
+    /**
+     * IP address for etcd peer traffic and the kubelet. For dual stack, list one of each family, primary first:
+     * `10.0.0.12,fd00::12`. Changing a controller's address replaces the node, which drains and resets the host; a
+     * worker is not replaced. Default: `host` if the machine has that address, otherwise detected.
+     */
     privateAddress?: Input<string>;
-    /** Where the k0s program comes from. Default: copied from a controller, in its version. */
+    /**
+     * Version and source of the k0s binary. A change affects a running node only with `upgrade: "in-place"`. Default:
+     * copied from an existing controller.
+     */
     k0s?: Input<K0sArgs>;
     /**
      * With `"in-place"`, a node that runs an older k0s than `k0s.version` is drained, upgraded and restarted. Requires `k0s.version`
      * and plain k0s; MKE is upgraded with mkectl. Default `"never"`.
      */
     upgrade?: Input<"never" | "in-place">;
-    /** How to read from the registry. */
+    /**
+     * Credentials and CA certificate of the registry that serves `k0s.ociArtifact`. Hosts are configured to trust this
+     * CA for the registry. A change applies to later operations.
+     */
     registry?: Input<RegistryArgs>;
-    /** k0s's data directory. Default `/var/lib/k0s`. Another directory is another node. Error: not absolute, or a directory of the system: a reset empties it. */
+    /**
+     * k0s data directory. Must be absolute and not a system directory, because removing the node erases it. Changing
+     * it replaces the node, which drains and resets the host. Default: an adopted node's own, otherwise
+     * `/var/lib/k0s`.
+     */
     dataDir?: Input<string>;
-    /** kubelet's root directory. Default: an existing node's own, else MKE's, else `kubelet` in `dataDir`. Changing it replaces the node. */
+    /**
+     * Root directory of the kubelet, erased when the node is removed. Changing it replaces the node, which drains and
+     * resets the host. Default: an existing node's own, else MKE's, else `kubelet` in `dataDir`.
+     */
     kubeletRootDir?: Input<string>;
-    /** Further flags of `k0s install`, one `--name` or `--name=value` each. A change restarts k0s on the running node, controllers one at a time. Error: flags that have an input of their own. Default: none. */
+    /**
+     * Extra `k0s install` flags, each `--name` or `--name=value`. Must not include flags that have their own input,
+     * such as `--data-dir`. A change restarts k0s, one controller at a time. Default: none.
+     */
     installFlags?: Input<readonly Input<string>[]>;
     /**
-     * Environment variables of the k0s service, `{ HTTP_PROXY: "http://10.0.0.1:3128" }`, which what k0s starts inherits;
-     * `CONTAINERD_HTTPS_PROXY` is for containerd alone. Values are stored as secrets, and only root on the host can read them. A change
-     * restarts k0s on the running node, controllers one at a time. Default: none. Error: no name of a variable, or more than one line.
+     * Environment variables of the k0s service and its child processes, e.g. `{ HTTP_PROXY: "http://10.0.0.1:3128" }`.
+     * A prefix such as `CONTAINERD_` limits a variable to that component. Names must be valid variable names and
+     * values single lines. Values are stored as secrets and readable only by root on the host. A change restarts k0s,
+     * one controller at a time. Default: none.
      */
     environment?: Input<Readonly<Record<string, Input<string>>>>;
     /**
-     * Files on the host by their paths there, `{ "/etc/app/key": { content }, "/var/lib/k0s/images/bundle.tar": { source } }`. They are
-     * there before k0s starts, and go with the node, or when the program names them no longer. A change does not restart k0s. Default:
-     * none. Error: a path of k0s or of this package; by `pulumi up`, a file on the host that is another one and was there before.
+     * Files to write before k0s starts, keyed by absolute path on the host, e.g. `{ "/etc/app/key": { content } }`. A
+     * file is deleted when its entry or the node is removed. Paths reserved for k0s or pulumi-mke are rejected, and
+     * `pulumi up` fails rather than overwrite a pre-existing file with different content. A change does not restart
+     * k0s. Default: none.
      */
     files?: Input<Readonly<Record<string, Input<FileArgs>>>>;
-    /** Labels of the Node; those that the program drops are taken off again, those of others stay. Default: none. Error: no label key or value, one that kubelet sets itself, or for a role without a Node. */
+    /**
+     * Kubernetes labels of the Node. Must not include labels that the kubelet sets. Cannot be combined with the role
+     * `controller`. Changes apply in place and preserve labels set by other clients. Default: none.
+     */
     labels?: Input<Readonly<Record<string, Input<string>>>>;
-    /** Taints of the Node, `key=value:Effect` or `key:Effect`; given to it when k0s is installed, and by the API when they change; those of others stay. Default: none. */
+    /**
+     * Taints of the Node, each `key=value:Effect` or `key:Effect`. Cannot be combined with the role `controller`.
+     * Changes apply without a restart and preserve taints set by other clients. Default: none.
+     */
     taints?: Input<readonly Input<string>[]>;
     /** Taints that are set when the Node registers and never restored, such as Cilium's `node.cilium.io/agent-not-ready=true:NoExecute`. Must not overlap `taints`. A change has no effect on an installed node. Default: none. */
     startupTaints?: Input<readonly Input<string>[]>;
     /** What a join waits for. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
     waitFor?: Input<"ready" | "registered">;
-    /** Emptying the node before it is removed. */
+    /** How the node is drained before removal. A change applies to later operations. */
     drain?: Input<DrainArgs>;
-    /** Commands of your own on the host, before and after the node is added and removed; never where it is adopted. */
+    /**
+     * Commands to run on the host before and after the node joins or is removed. Neither adoption nor a change of this
+     * input runs them. Default: none.
+     */
     hooks?: Input<HookArgs>;
-    /** The lock that keeps operations apart. */
+    /** Settings of the lock that prevents conflicting operations on a cluster. A change applies to later operations. */
     lock?: Input<LockArgs>;
-    /** For MKE 4 clusters. */
+    /** MKE 4 settings, ignored if the cluster has no MkeConfig. A change applies to later operations. */
     mke?: Input<MkeArgs>;
-    /** Limits of the waits. */
+    /** Timeouts in seconds. A change applies to later operations. */
     timeouts?: Input<TimeoutArgs>;
-    /** What the host must have. */
+    /** Requirements that are checked before anything is installed. A change applies to later operations. */
     preflight?: Input<PreflightArgs>;
     /**
      * What to do if a node must be removed and its host is unreachable. `"remove-from-cluster"` removes it from etcd and Kubernetes if quorum
@@ -223,47 +325,70 @@ export interface NodeArgs {
      */
     onUnreachable?: Input<"fail" | "remove-from-cluster">;
     /**
-     * A host that is already a node of this cluster: `unmarked` takes it over if nobody owns it, `takeOver` also from another owner,
-     * `never` refuses. `required` is `unmarked` for hosts that have to be nodes: a new resource whose host would join is refused by
-     * `pulumi up`, with nothing changed; a node that is lost later is still rebuilt. Default `unmarked`.
+     * What to do if the host is already a node of this cluster. `unmarked` adopts it if no other resource owns it,
+     * `takeOver` adopts it even from another owner, and `never` fails. `required` is like `unmarked`, but a new
+     * resource fails without changes if its host is not a node yet; a node that is lost later is still rebuilt.
+     * Default `unmarked`.
      */
     adopt?: Input<"unmarked" | "required" | "never" | "takeOver">;
-    /** Any values; a change of them replaces the node, as in `@pulumi/command`. For machines that change behind a stable address. Default: none. */
+    /**
+     * Arbitrary values, such as the instance ID of a machine that is replaced behind a stable address. Changing any
+     * value replaces the node, which drains and resets the host. Default: none.
+     */
     triggers?: Input<readonly unknown[]>;
 }
 
 /** Inputs of a controller. */
 export interface MkeControllerNodeArgs extends NodeArgs {
-    /** With or without a kubelet. Default `controller+worker`. Another role is another node. */
+    /**
+     * Role of the controller: `controller+worker` also runs a kubelet, `controller` does not. Changing it replaces the
+     * node, which drains and resets the host. Default `controller+worker`.
+     */
     role?: Input<"controller+worker" | "controller">;
-    /** k0s configuration (`ClusterConfig`), merged over the one taken from a controller that helps. A change exchanges what changed in the node's own and restarts k0s, controllers one at a time. Default: none. */
+    /**
+     * k0s `ClusterConfig`, merged over an existing controller's configuration at installation. A change restarts k0s,
+     * one controller at a time. Only the changed fields are applied. Default: none.
+     */
     k0sConfig?: Input<K0sConfig | object>;
-    /** Backups before and after etcd's members change. Default: on the controller that helps. */
+    /**
+     * Cluster backups before and after each etcd membership change. A change applies to later operations. By default,
+     * `k0s backup` runs on an existing controller, which keeps the last five archives (mode 0600).
+     */
     backup?: Input<BackupArgs>;
-    /** Removal of the cluster's last controller: `fail`, or `reset`, which ends the cluster. Default `fail`. */
+    /**
+     * What to do when removing the cluster's last controller: `fail` refuses, `reset` destroys the cluster and its
+     * data. Default `fail`.
+     */
     onLastController?: Input<"fail" | "reset">;
-    /** Removal although workers reach the API only through this controller. Default false. */
+    /**
+     * Allow removing this controller even if workers depend on it alone and will lose access to the Kubernetes API.
+     * Default false.
+     */
     allowStrandedWorkers?: Input<boolean>;
     /**
-     * Permits the resource options `deletedWith` and `retainOnDelete`, which skip the removal and so leave a dead etcd
-     * member behind unless the whole cluster goes. Default false: the constructor throws. Never sent to the provider.
+     * Allow the resource options `deletedWith` and `retainOnDelete`. They skip the removal, which leaves a dead etcd
+     * member unless the whole cluster is destroyed. Not stored in state. Default false: the constructor throws if
+     * either option is set.
      */
     allowSkippedRemoval?: boolean;
 }
 
-/** Workers of which only so many are away at a time. */
+/** A group of workers with a limit on how many may be unavailable at once. */
 export interface PoolArgs {
-    /** All nodes of the cluster that say the same are one pool, of whatever program. */
+    /** Name of the pool. All workers of the cluster with this name form one pool, across stacks. */
     name: Input<string>;
     /**
-     * How many of the pool's nodes may be drained, restarted or away at a time, also where other processes are at work: a number, or a part
-     * of the pool, `"25%"`, rounded down to 1 at least. Default 1. Error: less than one, or more than all.
+     * Maximum number of the pool's nodes that may be draining, restarting or unavailable at once, across stacks. Must
+     * be a count of at least 1, or a percentage from `"1%"` to `"100%"` (rounded down, minimum 1). Default 1.
      */
     maxUnavailable?: Input<number | string>;
 }
 
 /** Inputs of a worker. */
 export interface MkeWorkerNodeArgs extends NodeArgs {
-    /** Workers that must not all be away at once. Default: none, and the node waits for no other. */
+    /**
+     * The worker's pool, which limits how many workers are drained or restarted at once. A change applies in place.
+     * Default: none.
+     */
     pool?: Input<PoolArgs>;
 }

@@ -7,7 +7,7 @@ import { sdk } from "./program-sdk";
 import { propertiesOf } from "./properties";
 import type { NodeResult } from "./result";
 
-/** What both kinds of node are: a dynamic resource with a node's outputs. Programs use the two classes below it. */
+/** Base class of `MkeControllerNode` and `MkeWorkerNode`: a dynamic resource with their common outputs. */
 export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult {
     declare readonly host: NodeResult["host"];
     declare readonly connection: NodeResult["connection"];
@@ -55,10 +55,10 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly installedBinary: NodeResult["installedBinary"];
     declare readonly schemaVersion: NodeResult["schemaVersion"];
 
-    /** Addresses or names of the controllers that `cluster` names. */
+    /** Addresses or host names in `cluster.controllers`. Not secret. */
     readonly controllers: pulumi.Output<readonly string[]>;
 
-    /** `outputs`: names of those that this kind alone has; Pulumi drops outputs that it was not told of. */
+    /** `outputs` lists the outputs specific to the subclass, because Pulumi drops undeclared outputs. */
     protected constructor(
         stub: pulumi.dynamic.ResourceProvider,
         type: "ControllerNode" | "WorkerNode",

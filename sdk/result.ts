@@ -19,86 +19,115 @@ import type { Origin } from "../provider/model/host";
 import type { NodeStatus } from "../provider/state/outputs";
 
 /**
- * Outputs of both kinds: the inputs with their defaults, under their own names and in the units of `args.ts`, and what was
- * found. Nothing in them changes by itself: only `pulumi up` and `pulumi refresh` write them.
+ * Outputs common to controllers and workers: the inputs with defaults applied, and the observed state. Only
+ * `pulumi up` and `pulumi refresh` update them.
  */
 export interface NodeResult {
+    /** IP address or host name of the machine. */
     readonly host: Output<string>;
-    /** Secret where it holds a key or password. With `openSsh`, `user` and `port` are set only if the program sets them. */
+    /**
+     * The `connection` input. Secret if it contains a key or password. With `openSsh`, `user` and `port` are set only
+     * if the program sets them.
+     */
     readonly connection: Output<DirectConnection>;
-    /** As the program gave it. Secret where it holds a key or password; `controllers` and `clusterId` have in plain what is read of it. */
+    /**
+     * The `cluster` input. Secret if it contains a key or password; use `controllers` and `clusterId` for non-secret
+     * values.
+     */
     readonly cluster: Output<GivenCluster>;
-    /** `worker` for a worker. */
+    /** Role of the node: `controller+worker`, `controller` or `worker`. */
     readonly role: Output<Role>;
-    /** The input, where there was one; `peerAddress` is the address that the node has. */
+    /** The `privateAddress` input, if set. See `peerAddress` for the address in use. */
     readonly privateAddress: Output<string | undefined>;
-    /** Secret where `downloadUrl` holds a login or a query. */
+    /** The `k0s` input. Secret if `downloadUrl` contains credentials or a query. */
     readonly k0s: Output<K0sSource>;
+    /** The `dataDir` input, with defaults applied. */
     readonly dataDir: Output<string>;
-    /** The input, where there was one; kubelet's own default is `kubelet` in `dataDir`. */
+    /** The `kubeletRootDir` input, if set. */
     readonly kubeletRootDir: Output<string | undefined>;
+    /** The `installFlags` input, with defaults applied. */
     readonly installFlags: Output<readonly string[]>;
-    /** Secret where there are any. */
+    /** The `environment` input. Secret unless empty. */
     readonly environment: Output<Readonly<Record<string, string>>>;
-    /** Secret where one has a `content`. */
+    /** The `files` input. Secret if any file has `content`. */
     readonly files: Output<Readonly<Record<string, HostFile>>>;
-    /** Those that the program gave; a Node has others besides. */
+    /** The `labels` input. Excludes labels set by other clients. */
     readonly labels: Output<Readonly<Record<string, string>>>;
-    /** Those that the program gave, as `key=value:Effect` or `key:Effect`; a Node may have others besides. */
+    /** The `taints` input, as `key=value:Effect` or `key:Effect`. Excludes taints set by other clients. */
     readonly taints: Output<readonly string[]>;
     /** Taints that the program requests for registration only. */
     readonly startupTaints: Output<readonly string[] | undefined>;
     /** What a join waits for; undefined means `ready`. */
     readonly waitFor: Output<"ready" | "registered" | undefined>;
+    /** The `upgrade` input; undefined means `never`. */
     readonly upgrade: Output<"never" | "in-place" | undefined>;
+    /** The `drain` input, with defaults applied. */
     readonly drain: Output<DrainInputs>;
+    /** The `hooks` input, with defaults applied. */
     readonly hooks: Output<HookInputs>;
-    /** Secret where it holds a passphrase. The default for a worker, which has no use for it. */
+    /** The `backup` input. Secret if it contains a passphrase. Unused on workers. */
     readonly backup: Output<BackupInputs>;
+    /** The `lock` input, with defaults applied. */
     readonly lock: Output<LockInputs>;
+    /** The `mke` input, with defaults applied. */
     readonly mke: Output<MkeInputs>;
-    /** Secret where it holds a password. */
+    /** The `registry` input. Secret if it contains a password. */
     readonly registry: Output<RegistryInputs>;
-    /** All in seconds. */
+    /** The `timeouts` input with defaults applied, in seconds. */
     readonly timeouts: Output<Timeouts>;
+    /** The `preflight` input, with defaults applied. */
     readonly preflight: Output<Preflight>;
+    /** The `onUnreachable` input, with defaults applied. */
     readonly onUnreachable: Output<"fail" | "remove-from-cluster">;
-    /** `fail` for a worker, which has no use for it. */
+    /** The `onLastController` input. Always `fail` on workers. */
     readonly onLastController: Output<"fail" | "reset">;
+    /** The `adopt` input, with defaults applied. */
     readonly adopt: Output<Adoption>;
-    /** False for a worker, which has no use for it. */
+    /** The `allowStrandedWorkers` input. Always false on workers. */
     readonly allowStrandedWorkers: Output<boolean>;
+    /** The `triggers` input, with defaults applied. */
     readonly triggers: Output<readonly unknown[]>;
-    /** organisation/project/stack/name, written to the host and the Node; types of its parents stand before the name, as in a URN. */
+    /**
+     * The owning resource, recorded on the host and the Node as `organisation/project/stack/name`. Parent types
+     * precede the name, as in a URN.
+     */
     readonly owner: Output<string>;
-    /** Name of the Node, as Kubernetes has it. */
+    /** Actual name of the Kubernetes Node. */
     readonly nodeName: Output<string>;
-    /** The input `nodeName`, where there was one. */
+    /** The `nodeName` input, if set. */
     readonly requestedNodeName: Output<string | undefined>;
     /** UID of the cluster's `kube-system` namespace. */
     readonly clusterId: Output<string>;
     /** `sha256:<hex>` of the public key of the cluster's CA. */
     readonly caFingerprint: Output<string>;
-    /** Version of k0s on the host when it was last looked at, e.g. `v1.36.3+k0s.2`. */
+    /** k0s version last observed on the host, e.g. `v1.36.3+k0s.2`. */
     readonly k0sVersion: Output<string>;
-    /** `/etc/machine-id` of the machine: another one under the same address is another machine. */
+    /** The host's `/etc/machine-id`, used to detect a different machine at the same address. */
     readonly machineId: Output<string>;
-    /** Fingerprint of the SSH key that the machine showed first, `SHA256:…`; undefined where `connection.hostKey` is `any`. */
+    /**
+     * Fingerprint of the SSH host key pinned at first contact, `SHA256:…`. Undefined if `connection.hostKey` is `any`.
+     */
     readonly hostKey: Output<string | undefined>;
-    /** Address of its etcd peer, or of its kubelet. */
+    /** IP address of the node's etcd peer or kubelet. */
     readonly peerAddress: Output<string>;
-    /** `ready`; `joining`: an add did not reach its end; `degraded`: `drift` says what is wrong; `unreachable`: nobody answered. */
+    /** Status of the node: `ready`, `joining` (the join is incomplete), `degraded` (see `drift`) or `unreachable`. */
     readonly status: Output<NodeStatus>;
-    /** How its machine became this node: `adopted` as it was, `joined`, or `rebuilt` after it was lost. Absent where an earlier version made it. */
+    /** How the host became this node: `adopted`, `joined` or `rebuilt`. Undefined for nodes created by 0.1.0. */
     readonly origin: Output<Origin | undefined>;
-    /** What the last look found, in a sentence. It begins with `rebuild: ` where an update would remove the node and add it again. */
+    /**
+     * One-sentence summary of the last check. Starts with `rebuild: ` if the next update will remove the node and join
+     * it again.
+     */
     readonly state: Output<string>;
-    /** What differs from what it should be, a sentence each. Anything in it makes the next `pulumi up` look and repair. */
+    /**
+     * Differences from the desired state, one sentence each. If there are any, the next `pulumi up` checks and repairs
+     * the node.
+     */
     readonly drift: Output<readonly string[]>;
-    /** Tells this node from an earlier one on the same host; not a secret. */
+    /** Identifier that distinguishes this node from earlier nodes on the same host. Not a secret. */
     readonly token: Output<string>;
-    /** Whether the k0s program was put there by this package, and goes with the node. */
+    /** Whether pulumi-mke installed the k0s binary, and therefore deletes it with the node. */
     readonly installedBinary: Output<boolean>;
-    /** Version of the shape of these outputs, for later versions of this package. */
+    /** Version of the stored state's schema, used for migrations. */
     readonly schemaVersion: Output<number>;
 }

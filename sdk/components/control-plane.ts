@@ -18,7 +18,11 @@ type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLast
 
 /** Inputs of a control plane: its hosts and the inputs that its controllers share. */
 export interface MkeControlPlaneArgs extends ControllerInputs {
-    /** Addresses, or a record by keys of your own. At least one is a controller already, unless `cluster.controllers` names one or `bootstrap` is set. */
+    /**
+     * Controller hosts: a list of addresses, or a record with keys of your choice. At least one must already be a
+     * controller, unless `cluster.controllers` lists one or `bootstrap` is set. Deleting an entry removes the node and
+     * resets its host.
+     */
     hosts: Hosts<ControllerInputs>;
     /**
      * Creates a plain k0s cluster on the first host if every host is reachable and blank. This happens at most once, so the option can

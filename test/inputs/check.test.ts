@@ -143,7 +143,7 @@ describe("check", () => {
         ["k0s.sha256", { k0s: { sha256: "ab".repeat(32) } }, /requires k0s\.downloadUrl/],
         ["k0s.installPath", { k0s: { installPath: "/var/lib/k0s/k0s" } }, /inside dataDir/],
         ["dataDir", { dataDir: "var/k0s" }, /absolute/],
-        ["dataDir", { dataDir: "/var/lib" }, /reset empties/],
+        ["dataDir", { dataDir: "/var/lib" }, /reset erases/],
         ["dataDir", { dataDir: "/srv/../etc" }, /absolute/],
         ["kubeletRootDir", { dataDir: "/srv/k0s/data", kubeletRootDir: "/srv/k0s" }, /must not contain dataDir/],
         ["labels", { labels: { "not ok": "x" } }, /not a label key/],
