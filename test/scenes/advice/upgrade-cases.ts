@@ -131,4 +131,27 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             assert.equal(runningVersion(sim.find(failed)), PREVIOUS);
         },
     },
+    {
+        topic: "upgrade-failed",
+        title: "replacing a controller that dies while versions differ",
+        version: PREVIOUS,
+        running: ["c2", "c3"],
+        async play(operator, sim) {
+            const inputs = { onUnreachable: "remove-from-cluster", ...upgradeTo(sim, K0S_VERSION) };
+            await operator.adopt("c1", inputs);
+            await operator.adopt("c2", inputs);
+            await operator.wait();
+            assert.equal(runningVersion(sim.find("c1")), K0S_VERSION);
+            sim.onEvent((event) => {
+                if (isRestart(event)) sim.world.clock.after(0, () => sim.find("c2").powerOff());
+            });
+            await operator.expectRefusal();
+            sim.onEvent(undefined);
+            sim.find("c2").wipe();
+            sim.find("c2").powerOn();
+            operator.declare("c3", inputs);
+            await operator.refresh();
+            await operator.up();
+        },
+    },
 ];
