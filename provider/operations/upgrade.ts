@@ -65,7 +65,17 @@ export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDu
 }
 
 /** Upgrades a prepared node under its lock, unless something blocks it. */
-export function upgrade(node: Node, olds: NodeOutputs): Promise<UpgradeOutcome> {
+export async function upgrade(node: Node, olds: NodeOutputs): Promise<UpgradeOutcome> {
+    const failures: unknown[] = [];
+    const outcome = await attemptUpgrade(node, olds, (error) => failures.push(error)).catch((error: unknown) => {
+        throw failures.at(-1) ?? error;
+    });
+    // A retry that cannot resume must not report that nothing was changed, or that the node merely waits.
+    if ("deferred" in outcome && failures.length > 0) throw failures.at(-1);
+    return outcome;
+}
+
+function attemptUpgrade(node: Node, olds: NodeOutputs, onFailure: (error: unknown) => void): Promise<UpgradeOutcome> {
     const { inputs, run } = node;
     const kind = kindOf(inputs.role);
     const itself = { kind, clusterId: olds.clusterId, nodeName: olds.nodeName, host: inputs.host, hasBegun: false };
@@ -81,6 +91,7 @@ export function upgrade(node: Node, olds: NodeOutputs): Promise<UpgradeOutcome> 
             try {
                 await upgradeNode(operation, plan);
             } catch (error) {
+                onFailure(error);
                 // After a lost connection, the upgrade resumes through another controller.
                 node.progress.begun = !(error instanceof ConnectionError || error instanceof ApiError);
                 throw error;
