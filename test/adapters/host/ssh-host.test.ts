@@ -69,6 +69,18 @@ describeOverSshd("a host over a real sshd", (scene) => {
         await assert.rejects(scene.host.removeFiles([scene.directory], soon()), /is a directory/);
     });
 
+    it("swaps an executable, and keeps the first one through a second swap", async () => {
+        const file = join(scene.directory, "k0s");
+        const swap = (): Promise<void> => scene.host.swapExecutable(file, `${file}.next`, `${file}.previous`, soon());
+        writeFileSync(file, "working", { mode: 0o755 });
+        for (const content of ["broken", "fixed"]) {
+            writeFileSync(`${file}.next`, content, { mode: 0o755 });
+            await swap();
+        }
+        await assert.rejects(swap(), /is missing/);
+        assert.deepEqual([readFileSync(file, "utf8"), readFileSync(`${file}.previous`, "utf8")], ["fixed", "working"]);
+    });
+
     it("takes a big executable and gives it back", async () => {
         const content = randomBytes(20 * 1024 * 1024);
         const sha256 = createHash("sha256").update(content).digest("hex");
