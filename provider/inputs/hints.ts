@@ -5,7 +5,7 @@ export const hints = {
     name: "is not an input; did you mean nodeName?",
     // k0sctl's words for a host.
     address: "is not supported here; use host",
-    ssh: "is not an input; use connection, and host for the address",
+    ssh: "is not supported here; use connection, and host for the address",
     keyPath: `${NOT_A_PATH}, in connection`,
     bastion: "is not supported here; use connection.proxy",
     hostname: "is not supported here; use nodeName",

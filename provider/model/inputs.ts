@@ -25,7 +25,7 @@ export interface OpenSshSettings {
     readonly options?: Readonly<Record<string, string>>;
 }
 
-/** Login to a host; names, units and defaults as in pulumi-command's `Connection`, without `host`. */
+/** SSH settings of a host. Names, units and defaults follow `Connection` in `@pulumi/command`, without `host`. */
 export interface Connection {
     /** `user` and `port` are absent if they are left to the OpenSSH configuration. */
     readonly user?: string;
@@ -37,9 +37,9 @@ export interface Connection {
     readonly agentSocketPath?: string;
     /** A public key (`ssh-ed25519 AAAA…`), a fingerprint (`SHA256:…`) or `any`. */
     readonly hostKey?: string;
-    /** How many times dialling may fail before the error is reported; -1 = forever (until the deadline). */
+    /** Number of failed connection attempts allowed; -1 retries until the timeout. */
     readonly dialErrorLimit: number;
-    /** Seconds for one attempt, 0 = no limit of its own. */
+    /** Timeout of one connection attempt in seconds; 0 means no limit. */
     readonly perDialTimeout: number;
     readonly proxy?: ProxyConnection;
     readonly sudoPassword?: string;
@@ -50,7 +50,7 @@ export type DirectConnection = Connection & { readonly user: string; readonly po
 
 export type ProxyConnection = Omit<DirectConnection, "proxy" | "sudoPassword" | "openSsh"> & { readonly host: string };
 
-/** A controller, and the login that is used for it. */
+/** A controller's address and SSH settings. */
 export interface ControllerAddress {
     readonly host: string;
     readonly connection: Connection;
@@ -58,25 +58,28 @@ export interface ControllerAddress {
 
 export interface ClusterInputs {
     readonly controllers: readonly ControllerAddress[];
-    /** Pin: UID of the `kube-system` namespace. */
+    /** Expected UID of the `kube-system` namespace. */
     readonly id?: string;
-    /** Pin: `sha256:<hex>` of the CA's public key. */
+    /** Expected `sha256:<hex>` of the CA's public key. */
     readonly caFingerprint?: string;
     readonly minControllers: number;
     readonly maxControllers: number;
 }
 
-/** `cluster` as the program says it, and as state keeps it. */
+/** The `cluster` input as stored in state. */
 export interface GivenCluster extends Omit<ClusterInputs, "controllers"> {
     readonly controllers: readonly (string | GivenController)[];
-    /** The login of all that have none of their own; absent where each has one. */
+    /** Default SSH settings for controllers; absent if every controller has its own. */
     readonly connection?: Connection;
 }
 
 export type GivenController = Omit<ControllerAddress, "connection"> & Partial<ControllerAddress>;
 
 export interface K0sSource {
-    /** Version to install; default: the helper's. Without effect on a running node. */
+    /**
+     * k0s version to install. Affects a running node only with `upgrade: "in-place"`. Default: the helper
+     * controller's.
+     */
     readonly version?: string;
     readonly downloadUrl?: string;
     readonly sha256?: string;
@@ -90,42 +93,42 @@ export interface K0sSource {
 export interface DrainInputs {
     readonly enabled: boolean;
     readonly timeout: number;
-    /** Seconds a pod gets; -1 = what the pod itself says. */
+    /** Termination grace period in seconds; -1 uses each pod's own value. */
     readonly gracePeriod: number;
     readonly onFailure: "continue" | "fail";
     /** How many nodes of a cluster drain at a time, across processes. */
     readonly concurrency: number;
 }
 
-/** Workers of which only so many are away at a time, across processes. */
+/** A group of workers with a limit on how many may be unavailable at once. */
 export interface PoolInputs {
-    /** One for all nodes of the cluster that say it. */
+    /** Name of the pool. All workers of the cluster with this name form one pool. */
     readonly name: string;
-    /** Nodes, or a part of the pool: `25%`. */
+    /** Maximum number of unavailable nodes: a count, or a percentage such as `25%`. */
     readonly maxUnavailable: number | string;
 }
 
-/** What is kept of the cluster before and after its etcd members change (safety.md 23). */
+/** Cluster backups before and after each etcd membership change (safety.md 23). */
 export interface BackupInputs {
     readonly skip: boolean;
     /** Directory on the machine that runs Pulumi; absent: the backup stays on the helper. */
     readonly directory?: string;
-    /** Encrypts what goes into `directory`. */
+    /** Passphrase that encrypts the backups in `directory`. */
     readonly passphrase?: string;
-    /** `directory` without a passphrase, asked for in so many words. */
+    /** Write backups to `directory` without encryption. */
     readonly unencrypted: boolean;
 }
 
 export interface LockInputs {
-    /** Take over a Lease of another stack that was not renewed for longer than it lives, instead of failing. */
+    /** Take over another stack's expired lock instead of failing. */
     readonly adoptStale: boolean;
 }
 
-/** How to read from the registry that the cluster's artifacts come from; absent fields come from MkeConfig, where there is one. */
+/** Registry credentials and CA certificate. Absent fields default to MkeConfig's values, if any. */
 export interface RegistryInputs {
     readonly username?: string;
     readonly password?: string;
-    /** PEM. */
+    /** CA certificate of the registry, in PEM format. */
     readonly caCertificate?: string;
 }
 
@@ -133,7 +136,7 @@ export interface RegistryInputs {
 export interface MkeInputs {
     /** Path of the SSH key as MkeConfig names it (`spec.hosts[].ssh.keyPath`), valid where mkectl runs. */
     readonly keyPath?: string;
-    /** Restart MKE's workloads after controllers came or went, so that they spread. */
+    /** Restart MKE's workloads after a controller is added or removed, to spread them across all controllers. */
     readonly redistributeWorkloads: boolean;
 }
 
@@ -145,52 +148,52 @@ export interface HookInputs {
     readonly afterRemove: readonly string[];
 }
 
-/** A file for the host: one of the machine that runs Pulumi, or one with this content. */
+/** A file to write on the host, from a local `source` or from `content`. */
 export interface HostFile {
     readonly source?: string;
-    /** Of `source`, hexadecimal; absent where no program has read it yet. */
+    /** Hexadecimal SHA-256 of `source`; absent until it has been computed. */
     readonly sha256?: string;
-    /** May be secret. */
+    /** Content of the file. May be secret. */
     readonly content?: string;
-    /** Octal: `0600`. */
+    /** File permissions as an octal string, such as `0600`. */
     readonly mode: string;
     readonly owner: string;
     readonly group: string;
 }
 
-/** All in seconds. */
+/** Timeouts in seconds. */
 export interface Timeouts {
-    /** Until the target answers by SSH. */
+    /** Seconds to wait for the host to accept an SSH connection. */
     readonly connect: number;
     readonly lock: number;
     readonly binary: number;
-    /** From the start of the service to a voting member. */
+    /** Seconds to wait for a started controller to become a voting etcd member. */
     readonly etcdJoin: number;
-    /** Until the Node is registered and Ready. */
+    /** Seconds to wait for the Node to register and become Ready. */
     readonly ready: number;
-    /** Until the member has left etcd. */
+    /** Seconds to wait for the member to leave etcd. */
     readonly leave: number;
-    /** Until the API answers again after a membership change. */
+    /** Seconds to wait for the Kubernetes API after an etcd membership change. */
     readonly api: number;
     readonly stop: number;
     readonly reset: number;
-    /** For one backup. */
+    /** Seconds to wait for one backup. */
     readonly backup: number;
-    /** Until MKE's release is Ready and its add-ons have scaled. */
+    /** Seconds to wait for MKE's release to become Ready and its add-ons to scale. */
     readonly addons: number;
-    /** For the commands of one hook together. */
+    /** Seconds to wait for all commands of one hook. */
     readonly hook: number;
-    /** For all of `files` together. */
+    /** Seconds to wait for all `files` to be uploaded. */
     readonly files: number;
 }
 
-/** `false` turns the check off. */
+/** Requirements that are checked before installation. `false` disables a check. */
 export interface Preflight {
     readonly os: boolean;
     readonly minCpus: number | false;
     readonly minMemoryMiB: number | false;
     readonly minDiskMiB: number | false;
-    /** Off only together with k0s's own pre-flight (`--ignore-pre-flight-checks` among `installFlags`). */
+    /** Require cgroup v2. `false` requires `--ignore-pre-flight-checks` in `installFlags`. */
     readonly cgroupV2: boolean;
     /** Seconds that the machine's clock and the API server's may differ by. */
     readonly maxClockSkew: number | false;
