@@ -12,6 +12,7 @@ import { realHosts } from "./real";
 import { type Figure, tableOf } from "./table";
 import type { ClusterSize } from "./world";
 import { replaceDeadController } from "./dead-controller";
+import { bootstrapAndUpgrade } from "./lifecycle";
 
 const CONTROLLERS = 3;
 
@@ -28,6 +29,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     copy: copyProgram,
     dead: replaceDeadController,
     files: async () => readHostsFiles(),
+    lifecycle: bootstrapAndUpgrade,
     real: async () => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);

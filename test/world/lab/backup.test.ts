@@ -96,7 +96,11 @@ function describeBackups(cli: string, k0s: string): void {
             await on(b1, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
             await on(b1, "k0s restore --config-out /etc/k0s/k0s.yaml /root/backup.tar.gz");
             await on(b1, "tar -xzOf /root/backup.tar.gz pulumi-mke/k0scontroller.service | grep ^ExecStart=");
-            await on(b1, `k0s install controller --config /etc/k0s/k0s.yaml --enable-worker ${FLAGS.join(" ")}`);
+            await on(b1, "echo '# placeholder' >/etc/k0s/k0stoken");
+            await on(
+                b1,
+                `k0s install controller --config /etc/k0s/k0s.yaml --token-file /etc/k0s/k0stoken --enable-worker ${FLAGS.join(" ")}`,
+            );
             await on(b1, "tar -xzpf /root/backup.tar.gz -C / --strip-components=2 --no-overwrite-dir pulumi-mke/files");
             await on(b1, "systemctl start k0scontroller");
             await answers(b1);

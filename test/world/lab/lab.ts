@@ -30,8 +30,8 @@ export interface LabOptions {
     readonly external?: boolean;
     /** The API listens on its address alone, not on loopback. Default false. */
     readonly onlyBindToAddress?: boolean;
-    /** Installs the first controller in place of first-controller.sh. */
-    readonly bootstrap?: (machine: Machine) => Promise<void>;
+    /** Installs the first controller in place of first-controller.sh; `false` leaves all machines blank. */
+    readonly bootstrap?: false | ((machine: Machine) => Promise<void>);
     /** Instead of an engine whose output is shown. */
     readonly engine?: EngineOptions;
 }
@@ -62,8 +62,10 @@ export class Lab {
         await machines.placeImage(first, join(folder, "image.tar"));
         const balancers = external ? await Promise.all([6443, 9443].map((port) => balance(port, controllers))) : [];
         const externalAddress = external ? GATEWAY : undefined;
-        await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
-        console.log(`lab: k0s ${(await machines.on(first, "k0s version")).trim()}`);
+        if (options.bootstrap !== false) {
+            await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
+            console.log(`lab: k0s ${(await machines.on(first, "k0s version")).trim()}`);
+        }
         const show = (text: string): boolean => process.stdout.write(text);
         const engine = await Engine.start(cli, { name: "lab", ...(options.engine ?? { show }) });
         return new Lab(engine, await machines.labKey(), balancers, folder, controllers);

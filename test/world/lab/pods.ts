@@ -55,7 +55,8 @@ export async function podsOf(machine: Machine, app: string): Promise<SeenPod[]> 
 
 /** Every number of ready replicas that the Deployment had while the action ran. */
 export async function replicasDuring(machine: Machine, action: () => Promise<unknown>): Promise<number[]> {
-    const get = `k0s kubectl get deployment shop --watch -o jsonpath="{.status.readyReplicas}{'\\n'}"`;
+    // The watch ends when the API server restarts.
+    const get = `while :; do k0s kubectl get deployment shop --watch -o jsonpath="{.status.readyReplicas}{'\\n'}"; sleep 2; done`;
     await on(machine, `systemd-run -q --unit=watch-shop sh -c '${get.replaceAll("'", `'\\''`)} > /tmp/shop.log'`);
     try {
         await action();

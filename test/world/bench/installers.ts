@@ -1,0 +1,92 @@
+/** Three ways to bootstrap and upgrade the same lab machines. */
+import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { joinByHand } from "../lab/by-hand";
+import { eventually } from "../lab/checks";
+import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
+import {
+    CONTROLLER_FLAGS,
+    GATEWAY,
+    LAB_DIR,
+    type Machine,
+    on,
+    send,
+    startFirstController,
+    WORKER_FLAGS,
+} from "../lab/machines";
+import type { Engine } from "../support/engine";
+
+const WAIT_SECONDS = 300;
+
+export interface Installer {
+    readonly name: string;
+    readonly bootstrap: (k0s: K0sBinary) => Promise<unknown>;
+    readonly upgrade: (k0s: K0sBinary) => Promise<unknown>;
+}
+
+export function withPulumi(layout: Layout, engine: Engine): Installer {
+    const up = (k0s: K0sBinary): Promise<unknown> => engine.up(clusterProgram(layout, k0s));
+    return { name: "pulumi up", bootstrap: up, upgrade: up };
+}
+
+export function withK0sctl({ controllers, workers }: Layout, k0sctl: string, folder: string): Installer {
+    const apply = async ({ localPath, version }: K0sBinary): Promise<void> => {
+        const hosts = [...controllers, ...workers].map((machine) => ({
+            role: workers.includes(machine) ? "worker" : "controller+worker",
+            installFlags: workers.includes(machine) ? WORKER_FLAGS : CONTROLLER_FLAGS,
+            ssh: { address: machine.address, user: "root", keyPath: join(LAB_DIR, "key") },
+            k0sBinaryPath: localPath,
+        }));
+        const spec = { hosts, k0s: { version, config: await clusterConfig() } };
+        const file = join(folder, "k0sctl.yaml");
+        await writeFile(file, JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec }));
+        const env = {
+            ...process.env,
+            DISABLE_TELEMETRY: "true",
+            DISABLE_UPGRADE_CHECK: "true",
+            SSH_KNOWN_HOSTS: join(folder, "known_hosts"),
+        };
+        await promisify(execFile)(k0sctl, ["apply", "--config", file], { env, maxBuffer: 64 << 20 });
+    };
+    return { name: "k0sctl apply", bootstrap: apply, upgrade: apply };
+}
+
+export function withScript({ controllers, workers }: Layout): Installer {
+    const [first, ...others] = controllers;
+    const restart = async (machine: Machine, { version }: K0sBinary): Promise<void> => {
+        await on(first, `k0s kubectl drain ${machine.name} --ignore-daemonsets`);
+        await on(machine, "k0s stop && cd /usr/local/bin && chmod 755 k0s.next && mv k0s.next k0s && k0s start");
+        await eventually(WAIT_SECONDS, async () => {
+            await on(first, `k0s kubectl get node ${machine.name} | grep ' Ready' | grep -F ${minorOf(version)}`);
+        });
+        await on(first, `k0s kubectl uncordon ${machine.name}`);
+    };
+    return {
+        name: "a script of k0s commands",
+        async bootstrap({ localPath: k0s }) {
+            await startFirstController(first, { externalAddress: GATEWAY });
+            for (const machine of others) await joinByHand(machine, first, { k0s });
+            await Promise.all(workers.map((machine) => joinByHand(machine, first, { k0s, isWorker: true })));
+        },
+        async upgrade(k0s) {
+            const all = [...controllers, ...workers];
+            await Promise.all(all.map((machine) => send(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
+            for (const machine of all) await restart(machine, k0s);
+        },
+    };
+}
+
+/** The tools return at different points, so each is timed until all Nodes are Ready at the new version. */
+export function untilAllReady({ controllers, workers }: Layout, { version }: K0sBinary): Promise<void> {
+    const ready = `k0s kubectl get nodes | grep ' Ready ' | grep -cF ${minorOf(version)}`;
+    return eventually(WAIT_SECONDS, async () => {
+        await on(controllers[0], `test "$(${ready})" = ${controllers.length + workers.length}`);
+    });
+}
+
+/** `v1.36.` */
+function minorOf(version: string): string {
+    return `${version.split(".", 2).join(".")}.`;
+}

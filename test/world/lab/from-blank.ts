@@ -1,0 +1,59 @@
+import { execFileSync } from "node:child_process";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { type K0sConfig, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { parseDocument } from "yaml";
+import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT_FLAGS, textOf, WORKER_FLAGS } from "./machines";
+
+export interface Layout {
+    readonly controllers: readonly [Machine, ...Machine[]];
+    readonly workers: readonly Machine[];
+}
+
+export interface K0sBinary {
+    readonly localPath: string;
+    readonly version: string;
+}
+
+/** The binary that this environment variable names, if it is set. */
+export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBinary | undefined {
+    const localPath = process.env[variable];
+    if (localPath === undefined) return undefined;
+    return { localPath, version: execFileSync(localPath, ["version"], { encoding: "utf8" }).trim() };
+}
+
+/** The lab's k0s.yaml with the balancer's address, and without the addresses of a single host. */
+export async function clusterConfig(): Promise<K0sConfig> {
+    const config = parseDocument(await textOf("k0s.yaml"));
+    config.setIn(["spec", "api"], config.createNode({ externalAddress: GATEWAY, sans: [GATEWAY] }));
+    config.deleteIn(["spec", "storage"]);
+    return config.toJS() as K0sConfig;
+}
+
+/** A program that bootstraps these machines, and upgrades them if `k0s` changes. */
+export function clusterProgram({ controllers, workers }: Layout, k0s: K0sBinary): PulumiFn {
+    const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
+        Object.fromEntries(machines.map(({ name, address }) => [name, address]));
+    return async () => {
+        const shared = {
+            k0s,
+            upgrade: "in-place",
+            connection: { user: "root", privateKey: await labKey() },
+            preflight: { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false },
+        } as const;
+        const { cluster } = new MkeControlPlane("cp", {
+            ...shared,
+            hosts: hostsOf(controllers),
+            bootstrap: true,
+            onDestroy: "reset",
+            k0sConfig: await clusterConfig(),
+            installFlags: CONTROLLER_FLAGS,
+        });
+        new MkeWorkerPool("pool", {
+            ...shared,
+            cluster,
+            hosts: hostsOf(workers),
+            installFlags: WORKER_FLAGS,
+            labels: { zone: "a" },
+        });
+    };
+}
