@@ -6,7 +6,10 @@ const config = new pulumi.Config();
 
 export const { members, drift } = new MkeControlPlane("controller", {
     connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
-    hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
+    // A bootstrap must reach every host, but these instances are created one by one: set `controllers` to 1 for the first run.
+    hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"].slice(0, config.getNumber("controllers", { min: 1 })),
+    bootstrap: true,
+    k0s: { version: "v1.36.3+k0s.2" },
     strategy: "in-place",
     machine: (name, options, privateIp) => {
         const args = {

@@ -22,6 +22,8 @@ const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 const controlPlane = new MkeControlPlane("controller", {
     connection,
     hosts: ["a", "b", "c"],
+    bootstrap: true,
+    k0s: { version: "v1.36.3+k0s.2" },
     machine: (name, options) =>
         instance(name, config.get("controllerType") ?? "m6i.xlarge", { ...options, replaceOnChanges }),
 });

@@ -4,10 +4,11 @@ import { getClusterOutput, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 
 const connection = { user: "root", privateKey: new pulumi.Config().requireSecret("privateKey") };
 
-// The first one is that of k0sctl.yaml.
 const controlPlane = new MkeControlPlane("controller", {
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
+    bootstrap: true,
+    k0s: { version: "v1.36.3+k0s.2" },
 });
 const { cluster, kubeconfig } = controlPlane;
 const workers = new MkeWorkerPool("worker", { cluster, connection, hosts: ["10.77.0.21", "10.77.0.22"] });

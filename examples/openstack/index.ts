@@ -29,6 +29,8 @@ function server(name: string, flavorName: string, options: pulumi.CustomResource
 const { cluster } = new MkeControlPlane("controller", {
     connection,
     hosts: ["a", "b", "c"],
+    bootstrap: true,
+    k0s: { version: "v1.36.3+k0s.2" },
     machine: (name, options) =>
         server(name, config.require("controllerFlavor"), { ...options, replaceOnChanges: [...REBUILDS, ...RESIZES] }),
 });

@@ -1,12 +1,13 @@
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeWorkerNodeArgs } from "pulumi-mke";
 import { before, describe } from "mocha";
-import { type K0sConfig, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import { K0S_VERSION, type K0sConfig, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { Engine, type EngineOptions } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { LIGHT_SDK } from "../../world/support/light-sdk";
 import { LOOKING } from "../../world/support/looking";
 import { skipWithout } from "../../world/support/real-parts";
+import { publishRelease } from "../../world/sim/release";
 
 /** Of one test: many times what it takes on an idle machine, because nothing here hangs by being slow. */
 export const TIME_LIMIT = "15m";
@@ -30,6 +31,8 @@ export interface SceneOptions {
     /** Simulated seconds for one real second. */
     readonly speed?: number;
     readonly engine?: EngineOptions;
+    /** No cluster exists yet, and hosts can download k0s. */
+    readonly isBlank?: boolean;
     /** k0s.yaml of the first controller. */
     readonly config?: K0sConfig;
     /** As in the simulation; default true. */
@@ -101,7 +104,8 @@ export function watchVoters({ sim }: Pick<Scene, "sim">): number[] {
 export async function startScene(pulumi: string, blank: readonly string[], options: SceneOptions = {}): Promise<Scene> {
     const sim = await startSimulation({ speed: options.speed ?? 30, wobble: options.wobble ?? true });
     ["c1", ...blank].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
-    sim.bootstrapController("c1", options.config);
+    if (options.isBlank === true) publishRelease(sim, K0S_VERSION);
+    else sim.bootstrapController("c1", options.config);
     const preload = [LIGHT_SDK, ...(options.engine?.preload ?? [])];
     const engine = await Engine.start(pulumi, { ...options.engine, preload });
     return {

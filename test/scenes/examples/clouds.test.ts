@@ -20,8 +20,8 @@ describeEngine("the examples with machines of a cloud", (start) => {
         });
 
     for (const example of ["ec2", "openstack"]) {
-        it(`${example} begins with the first controller, replaces machines for a new image or controller size, and resizes one worker in place @long`, async () => {
-            const scene = await start([]);
+        it(`${example} comes up with one up, replaces machines for a new image or controller size, and resizes one worker in place @long`, async () => {
+            const scene = await start([], { isBlank: true });
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
             const program = exampleProgram(sim, example, {
@@ -29,8 +29,6 @@ describeEngine("the examples with machines of a cloud", (start) => {
                 "@pulumi/openstack": { compute: { Instance: openstackInstancesOf(cloud.url) } },
             });
             await configure(scene, "old");
-            await engine.up(program, { target: ["**ControlPlane::controller", "**dynamic:Resource::controller-a"] });
-            assert.deepEqual(sim.memberNames(), ["c1"]);
             await engine.up(program);
             assert.equal(sim.members().length, 3);
             const voters = watchVoters(scene);
@@ -54,14 +52,17 @@ describeEngine("the examples with machines of a cloud", (start) => {
     }
 
     it("ec2-fixed-addresses replaces them one after the other @long", async () => {
-        const scene = await start([]);
+        const scene = await start([], { isBlank: true });
         const { sim, engine } = scene;
         addMachines(sim, textOf("ec2-fixed-addresses"));
         cloud = await Cloud.start(sim, "c1");
         const aws = { ec2: { Instance: ec2InstancesOf(cloud.url) } };
         const program = exampleProgram(sim, "ec2-fixed-addresses", { "@pulumi/aws": aws });
         await configure(scene, "old");
-        await engine.up(program);
+        for (const count of ["1", "3"]) {
+            await engine.configure({ "mke:controllers": count });
+            await engine.up(program);
+        }
         const voters = watchVoters(scene);
         await configure(scene, "new");
         await engine.up(program);

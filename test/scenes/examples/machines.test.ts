@@ -53,11 +53,9 @@ describeEngine("the examples with machines that are there", (start) => {
         assert.deepEqual([...new Set(writesIn(sim))].sort(), marked);
     });
 
-    it("from-nothing goes on from the first controller to a Deployment @long", async () => {
-        const { sim, engine } = await start([]);
+    it("from-nothing goes from blank machines to a Deployment @long", async () => {
+        const { sim, engine } = await start([], { isBlank: true });
         addMachines(sim, textOf("from-nothing"));
-        const [first] = (parse(textOf("from-nothing", "k0sctl.yaml")) as K0sctl).spec.hosts;
-        assert.equal(first?.ssh.address, sim.find("c1").address);
         await engine.configure({ "mke:privateKey": sim.privateKey });
         const program = exampleProgram(sim, "from-nothing", { "@pulumi/kubernetes": KUBERNETES });
         await engine.up(program);
@@ -83,10 +81,6 @@ describeEngine("the examples with machines that are there", (start) => {
         assert.ok(!JSON.stringify(await engine.state()).includes(sim.privateKey.split("\n")[2] ?? ""));
     });
 });
-
-interface K0sctl {
-    readonly spec: { readonly hosts: readonly { readonly ssh: { readonly address: string } }[] };
-}
 
 /** What Pulumi ESC hands to a run. */
 interface Esc {
