@@ -197,6 +197,20 @@ describe("finding a controller to work through", () => {
         });
     }
 
+    it("refuses two restores at one address, which share the etcd cluster ID, but not a member list that catches up", async () => {
+        const differingFor = (reads: number): Machine => ({
+            etcd: {
+                members: async () => ({
+                    clusterId: ETCD_CLUSTER_ID,
+                    members: reads-- > 0 ? MEMBERS.slice(0, 1) : MEMBERS,
+                }),
+            },
+        });
+        await assert.rejects(connect({ "10.0.0.1": differingFor(Infinity), "10.0.0.2": {} }), /#second-cluster$/);
+        const { helper } = await connect({ "10.0.0.1": differingFor(2), "10.0.0.2": {} });
+        assert.equal(helper.address, "10.0.0.1");
+    });
+
     it("works on once the wrong one is stopped, or no longer named", async () => {
         const stopped = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const found = await connect({ "10.0.0.1": stopped, "10.0.0.2": {}, "10.0.0.3": {} });

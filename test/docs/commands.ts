@@ -194,13 +194,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
         ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.js"))],
     ],
-    "examples/ec2/README.md": [
-        [
-            "pulumi up --target '**ControlPlane::controller' --target '**Instance::controller-a'",
-            cannot(MACHINES, example("clouds", "**ControlPlane::controller")),
-        ],
-        ["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))],
-    ],
+    "examples/ec2/README.md": [["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))]],
     "examples/esc-keys/README.md": [
         [
             "pulumi env init mke/prod --file environment.yaml",
@@ -209,7 +203,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, example("machines", 'exampleProgram(sim, "esc-keys")'))],
     ],
     "examples/from-nothing/README.md": [
-        ["k0sctl apply --config k0sctl.yaml", cannot(MACHINE)],
         ["pulumi up", cannot(MACHINES, example("machines", 'exampleProgram(sim, "from-nothing"'))],
     ],
     "examples/unit-test/README.md": [

@@ -1,9 +1,8 @@
-/** Child process of `advice.test.ts`: fake timers need a process of their own. Receives a case's index, sends back its failure or "". */
+/** Child process of `advice.test.ts`. */
 import assert from "node:assert/strict";
-import { inspect } from "node:util";
 import { startSimulation } from "../../world/sim";
 import { Stack } from "../../world/soak/stack";
-import { hurryTime } from "../../world/soak/time";
+import { serveCases } from "../../world/soak/forked";
 import { CASES } from "./cases";
 import { Operator } from "./operator";
 
@@ -27,13 +26,4 @@ async function run(index: number): Promise<void> {
     }
 }
 
-hurryTime();
-// Each simulated provider process adds a listener.
-for (const stream of [process.stdout, process.stderr]) stream.setMaxListeners(0);
-process.on("disconnect", () => process.exit());
-process.on("message", (index: number) => {
-    run(index).then(
-        () => process.send?.(""),
-        (error: unknown) => process.send?.(error instanceof Error ? error.stack : inspect(error)),
-    );
-});
+serveCases(run);

@@ -1,4 +1,4 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|upgrades] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|bootstrap|upgrades] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { EditLife } from "./edits";
@@ -7,6 +7,7 @@ import { hurryTime } from "./time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { shorten } from "./shorten";
 import { UpgradeLife } from "./upgrades";
+import { bootstrapLife } from "./bootstrap";
 
 const SECRET = /PRIVATE KEY|client-key-data|H4sI[A-Za-z0-9+/]{40}/;
 
@@ -15,10 +16,14 @@ type Live = (lot: Lot, lives: Lives) => Promise<LifeReport>;
 const MODES = new Map<string, Live>([
     ["faults", (lot, lives) => Life.live(lot, lives)],
     ["edits", (lot, lives) => EditLife.live(lot, lives)],
+    ["bootstrap", bootstrapLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
     [
         "mixed",
-        (lot, lives) => (lot.seed % 10 === 9 ? UpgradeLife : lot.seed % 5 < 2 ? EditLife : Life).live(lot, lives),
+        (lot, lives) =>
+            lot.seed % 10 === 8
+                ? bootstrapLife(lot, lives)
+                : (lot.seed % 10 === 9 ? UpgradeLife : lot.seed % 5 < 2 ? EditLife : Life).live(lot, lives),
     ],
 ]);
 

@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { inspectionAsText } from "../../cli/text";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { bootstrapProvider } from "../../provider/bootstrap-provider";
+import { completeInputs } from "../../provider/inputs/check";
+import { inspect, type Inspection, resultOf } from "../../provider/inspect/inspection";
+import type { Bag } from "../../provider/model/bag";
+import { writesIn } from "../scenes/e2e/scene";
+import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
+import { created, programOf } from "../world/sim/program-of";
+import { publishRelease } from "../world/sim/release";
+import { linesOf, stagesOf } from "../world/support/interruption";
+import { controller, newRun } from "../world/support/provider";
+
+describe("before a bootstrap", function () {
+    this.timeout("5m");
+    let sim: Simulation;
+
+    beforeEach(async () => {
+        sim = await startSimulation({ speed: 40, wobble: false });
+        sim.host("c1", { address: "10.92.0.11" });
+        sim.host("c2", { address: "10.92.0.12" });
+        publishRelease(sim, K0S_VERSION);
+    });
+    afterEach(async () => {
+        closeAll();
+        newRun();
+        await sim.close();
+    });
+
+    function inputsOf(name: string): Bag {
+        const cluster = { controllers: sim.hosts.map(({ address }) => address), connection: sim.connectionArgs(name) };
+        return programOf(sim, name, { cluster, k0s: { version: K0S_VERSION }, hooks: { beforeAdd: ["true"] } });
+    }
+
+    function inspectAll(): Promise<Inspection> {
+        const subjects = sim.hosts.map(({ name }) => ({ name, inputs: completeInputs("controller", inputsOf(name)) }));
+        return inspect(subjects, { timeout: 60, bootstrap: true, told: () => undefined });
+    }
+
+    it("inspect lists the steps that then run, and changes nothing", async () => {
+        const found = await inspectAll();
+        assert.deepEqual([resultOf(found), writesIn(sim)], ["drift", []]);
+        assert.match(inspectionAsText(found), /create: bootstrap\n.*sealing the first controller.*create: join\n/s);
+        const { id } = await created(bootstrapProvider, inputsOf("c1"));
+        const ran = await stagesOf(() =>
+            created(controller, { ...inputsOf("c1"), intent: { ticket: { id, urn: "" } } }),
+        );
+        const create = found.hosts[0]?.create;
+        assert.ok(create !== undefined && "steps" in create);
+        assert.deepEqual(ran.slice(0, create.steps.length), create.steps);
+        assert.equal((await inspectAll()).clusters.length, 1);
+    });
+
+    it("inspect reports a refusal", async () => {
+        sim.bootstrapController("c2");
+        sim.find("c2").stopService();
+        assert.match(inspectionAsText(await inspectAll()), /\.12: it has a k0s service.*explain bootstrap-refused/s);
+    });
+
+    it("the preview requires a version, and refers MKE to mkectl", async () => {
+        const { failures } = await bootstrapProvider.check(
+            {},
+            { ...inputsOf("c1"), k0s: {}, mke: { keyPath: "/key" } },
+        );
+        assert.deepEqual(
+            failures.map(({ property }) => property),
+            ["k0s.version", "mke.keyPath"],
+        );
+        assert.match(failures[1]?.reason ?? "", /installed and upgraded by mkectl/);
+    });
+
+    it("adoption warns about another tool's first controller, and not about a joined one", async () => {
+        sim.bootstrapController("c1");
+        sim.addSettled("c2", "controller+worker");
+        const lines = await linesOf(async () => {
+            for (const name of ["c1", "c2"]) await created(controller, inputsOf(name));
+        });
+        assert.deepEqual(
+            lines.filter((line) => line.includes("no --token-file")).map((line) => line.slice(0, 2)),
+            ["c1"],
+        );
+    });
+});
