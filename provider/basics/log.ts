@@ -1,4 +1,5 @@
 import { type LogLevel, LEVELS } from "./log-levels";
+import { withoutRoutineStages } from "./routine-stages";
 import { withoutShortStarts } from "./short-stages";
 import { printable } from "./text";
 
@@ -26,7 +27,9 @@ export function prefixedLog(
     const tell = withoutShortStarts((line, from) => {
         if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(line));
     });
-    return { line: (text, from = "normal") => tell(`${prefix}: ${text}`, from) };
+    const prefixed = (text: string, from: LogLevel): void => tell(`${prefix}: ${text}`, from);
+    const filtered = level === "debug" ? prefixed : withoutRoutineStages(prefixed);
+    return { line: (text, from = "normal") => filtered(text, from) };
 }
 
 /** Nobody hears it. */

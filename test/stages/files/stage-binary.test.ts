@@ -34,7 +34,7 @@ describe("staging k0s", () => {
     it("does nothing where the wanted version is there already, whatever the source", async () => {
         const there = world({ localPath, downloadUrl: URL });
         there.files.set(PATH, HELPER_VERSION);
-        assert.deepEqual(await stage(there), nothingToDo(`${HELPER_VERSION} is already there`));
+        assert.deepEqual(await stage(there), nothingToDo(`${HELPER_VERSION} is already installed`));
         assert.deepEqual(ways(there), []);
         assert.equal(there.operation.progress.installedBinary, false);
     });

@@ -16,7 +16,7 @@ describe("waiting for k0s after a start", () => {
 
     it("does not end while k0s is silent, whatever its Node says", async () => {
         const silent = wait({ hostFacts: stopped(controllerHost("c3")) });
-        await assert.rejects(silent, /last seen: k0s does not answer: no socket/);
+        await assert.rejects(silent, /last seen: k0s is not responding: no socket/);
     });
 
     it("does not end while the member is not healthy, or not there", async () => {

@@ -17,7 +17,8 @@ const LOG = join(LAB_DIR, "chaos.log");
 const clock = new Clock(join(LAB_DIR, "clock"));
 const errors: string[] = [];
 const engine = {
-    env: clock.environment,
+    // Faults are timed by counting stages in the log, so it must show them all.
+    env: { ...clock.environment, PULUMI_MKE_LOG: "debug" },
     show: (text: string): void => appendFileSync(LOG, text),
     onEvent: ({ diagnosticEvent }: EngineEvent): void => {
         const { severity, urn = "", message = "" } = diagnosticEvent ?? {};

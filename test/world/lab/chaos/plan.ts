@@ -108,7 +108,7 @@ function troubleIn(random: Random): Trouble | undefined {
     const trouble = {
         what: pick(random, TROUBLES),
         machine: pick(random, [...CONTROLLERS, ...WORKERS]),
-        stages: Math.floor(random.next() * 12),
+        stages: Math.floor(random.next() * 16),
         seconds: Math.floor(random.next() * 6),
         lasts: random.next() < 0.8 ? 5 + Math.floor(random.next() * 60) : undefined,
     };

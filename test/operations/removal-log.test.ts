@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import { linesOf, World } from "../world/support/interruption";
+import { logAt } from "../world/support/log-level";
+
+describe("the log of a removal at the normal level", function () {
+    this.timeout("2m");
+    let world: World;
+    afterEach(() => world.close());
+
+    const teardown = ["stopping k0s", "deleting the Node", "resetting"];
+    for (const [name, milestones] of [
+        ["w1", ["draining", ...teardown]],
+        [
+            "c3",
+            [
+                "pre-operation backup",
+                "draining",
+                "leaving etcd",
+                ...teardown,
+                "verifying etcd",
+                "post-operation backup",
+            ],
+        ],
+    ] as const) {
+        it(`lists only the milestones (${name})`, async () => {
+            world = await World.start(["c2", name]);
+            const { id, outs } = await world.create(name);
+            const lines = await linesOf(async () => {
+                const restore = logAt("normal");
+                await World.kindOf(name).delete(id, outs).finally(restore);
+            });
+            // Start and progress lines depend on the speed of the machine.
+            const results = lines.filter((line) => line !== "" && !/ …$| s so far/.test(line));
+            assert.deepEqual(
+                results.map((line) => line.replace(/ (…|after) .*/, "")),
+                [...milestones, "deleted"].map((text) => `${name}: ${text}`),
+            );
+        });
+    }
+});
