@@ -4,7 +4,6 @@ import type { LogLevel } from "./log-levels";
 const ROUTINE: ReadonlySet<string> = new Set([
     "comparing versions",
     "checking the cluster",
-    "checking the directories",
     "recording the operation",
     "cordoning",
     "deleting the EtcdMember",

@@ -59,16 +59,17 @@ function rowsOf(section: string): readonly Row[] {
 }
 
 /** The stages that ran are in the section, in its order; what is `always` there has run. */
-function assertDescribed(section: string, ran: readonly string[]): void {
-    const rows = rowsOf(section);
+function assertDescribed(section: string, ran: readonly string[], kind?: "controller" | "worker"): void {
+    const otherKind = kind && { controller: /^W\b/, worker: /^C\b/ }[kind];
+    const rows = rowsOf(section).filter(({ when }) => otherKind?.test(when) !== true);
     const unknown = ran.filter((stage) => !rows.some((row) => row.stage === stage));
     assert.deepEqual(unknown, [], `rows to add under "${section}" in docs/sequences.md`);
     // The page says which stage has no place of its own among the others.
     const isInOrder = (stage: string): boolean =>
-        !rows.some((row) => row.stage === stage && row.when.includes("at the same time as the steps below"));
+        !rows.some((row) => row.stage === stage && row.when.includes("concurrently"));
     const order = rows.map(({ stage }) => stage).filter((stage) => ran.includes(stage) && isInOrder(stage));
     assert.deepEqual(ran.filter(isInOrder), order, `the order of the stages under "${section}" in docs/sequences.md`);
-    const missing = rows.filter(({ stage, when }) => when === "always" && !ran.includes(stage));
+    const missing = rows.filter(({ stage, when }) => /^([CW]: )?always$/.test(when) && !ran.includes(stage));
     assert.deepEqual(missing, [], `stages that docs/sequences.md says always run under "${section}"`);
 }
 
@@ -97,7 +98,7 @@ describe("the page on sequences", function () {
                 world = await World.start(["c2"]);
                 let made = { id: "", outs: {} };
                 const added = await stagesOf(async () => (made = await world.create(name)));
-                assertDescribed(`Adding a ${kind}`, added);
+                assertDescribed("Adding a node", added, kind);
                 await world.rest();
 
                 world.sim.find(name).wipe();
@@ -108,11 +109,11 @@ describe("the page on sequences", function () {
                 );
                 const begin = rebuilt.length - added.length;
                 assert.deepEqual(rebuilt.slice(begin), added, "the second half of a rebuild");
-                assertDescribed(`Removing a ${kind}`, rebuilt.slice(0, begin));
+                assertDescribed("Removing a node", rebuilt.slice(0, begin), kind);
                 await world.rest();
 
                 const removed = await stagesOf(async () => World.kindOf(name).delete(made.id, made.outs));
-                assertDescribed(`Removing a ${kind}`, removed);
+                assertDescribed("Removing a node", removed, kind);
             });
         }
 

@@ -8,7 +8,7 @@ describe("the log of a removal at the normal level", function () {
     let world: World;
     afterEach(() => world.close());
 
-    const teardown = ["stopping k0s", "deleting the Node", "resetting"];
+    const teardown = ["stopping k0s", "deleting the Node", "k0s recommends rebooting", "resetting"];
     for (const [name, milestones] of [
         ["w1", ["draining", ...teardown]],
         [
@@ -33,7 +33,7 @@ describe("the log of a removal at the normal level", function () {
             // Start and progress lines depend on the speed of the machine.
             const results = lines.filter((line) => line !== "" && !/ …$| s so far/.test(line));
             assert.deepEqual(
-                results.map((line) => line.replace(/ (…|after) .*/, "")),
+                results.map((line) => line.replace(/ (…|after|[\d.]+) .*/, "")),
                 [...milestones, "deleted"].map((text) => `${name}: ${text}`),
             );
         });
