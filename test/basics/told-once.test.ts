@@ -19,7 +19,7 @@ describe("an error that Pulumi prints", () => {
     it("is told by its message alone where it is one of this package's", async () => {
         const error = new RefusedError({ stage: "planning the operation", what: "it may not go", topic: "quorum" });
         assert.equal(await printed(error), "c2: failed; see the error for details");
-        assert.match(error.message, /^deciding: it may not go\nRunbook: /);
+        assert.match(error.message, /^planning the operation: it may not go\nRunbook: /);
     });
 
     it("keeps its stack where it is a fault", async () => {

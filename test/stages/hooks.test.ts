@@ -40,7 +40,7 @@ describe("commands of the program", () => {
     const failures = [
         ["beforeAdd", runBeforeAdd, false, /Nothing was changed\. Fix the command/],
         ["beforeAdd", runBeforeAdd, true, /Nothing more was changed\./],
-        ["afterAdd", runAfterAdd, false, /The node has joined\. Correct/],
+        ["afterAdd", runAfterAdd, false, /The node has joined\. Fix/],
         ["beforeRemove", runBeforeRemove, false, /Nothing was changed\. The hook is read from the state/],
         ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
     ] as const;

@@ -67,10 +67,7 @@ describe("waiting for the Node", () => {
     });
 
     it("says what is missing at its end, and where to look", async () => {
-        await assert.rejects(
-            wait(joining(undefined)),
-            /last seen: Node w1 is not registered\nLook at .* k0sworker on /,
-        );
+        await assert.rejects(wait(joining(undefined)), /last seen: Node w1 is not registered\nCheck .* k0sworker on /);
         await assert.rejects(wait(joining(node("w1", { ready: false }))), /last seen: Node w1 is NotReady/);
     });
 

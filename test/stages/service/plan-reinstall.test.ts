@@ -261,13 +261,13 @@ describe("k0s's own word on a change of settings", () => {
             /missing files: \/etc\/k0s\/audit\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/,
         );
         made.files.set("/etc/k0s/audit.yaml", "plugins: [{configuration: {kubeConfigFile: /etc/k0s/inner.conf}}]");
-        await refusedAndUntouched(made, /not there: \/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);
+        await refusedAndUntouched(made, /missing files: \/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);
     });
 
     it("is not asked for where what the program takes out falls back to a file of another controller", async () => {
         const spec = { api: { extraArgs: { "audit-policy-file": "/etc/k0s/theirs.yaml" } } };
         const made = controller("", { inputs: {}, config: { spec } });
         made.files.set("/etc/k0s/k0s.yaml", JSON.stringify(k0sConfig));
-        await refusedAndUntouched(made, /not there: \/etc\/k0s\/theirs\.yaml \(spec\.api/);
+        await refusedAndUntouched(made, /missing files: \/etc\/k0s\/theirs\.yaml \(spec\.api/);
     });
 });
