@@ -45,6 +45,7 @@ export { MkeWorkerPool, type MkeWorkerPoolArgs } from "./components/worker-pool"
 export type {
     BackupInputs,
     Connection,
+    DirectConnection,
     DrainInputs,
     GivenCluster as ClusterInputs,
     GivenController as ControllerAddress,
@@ -53,6 +54,7 @@ export type {
     K0sSource,
     LockInputs,
     MkeInputs,
+    OpenSshSettings,
     PoolInputs,
     Preflight,
     ProxyConnection,
