@@ -193,8 +193,8 @@ describe("deciding an add", () => {
     it("refuses a host that does not answer, in the words of its connection and with a next step", () => {
         const silent = situation({ host: undefined, unreachable: "connection timed out" });
         const { what, advice = "" } = refused(decideAdd(session(), silent, knowledge));
-        assert.match(what, /does not answer: connection timed out/);
-        assert.match(advice, /Run again once the host is reachable/);
+        assert.match(what, /is unreachable: connection timed out/);
+        assert.match(advice, /sshd is running, then run again/);
     });
 
     it("goes by the limits of the program", () => {

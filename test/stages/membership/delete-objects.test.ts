@@ -87,7 +87,10 @@ describe("the EtcdMember of a member that left", () => {
         const world = left();
         await assert.rejects(waitUntilMarkedLeft(within(world.operation, 0), object), (error: Error) => {
             assert.ok(error instanceof TimeoutError);
-            assert.match(error.message, /last seen: Joined=True\nRunbook: .*#interrupted-removal/);
+            assert.match(
+                error.message,
+                /last seen: Joined=True\nTo allow more time, raise `timeouts\.leave`\.\nRunbook: .*#interrupted-removal/,
+            );
             return true;
         });
         assert.deepEqual(deletions(world), []);

@@ -244,7 +244,10 @@ describe("waiting for a leave that was asked for before", () => {
 
     it("fails with the member's ID and the section of the runbook", async () => {
         const waiting = waitUntilLeft(within(scene().operation, 0), c3);
-        await assert.rejects(waiting, /last seen: member f03 is still in etcd\nRunbook: .*#leave-in-progress/);
+        await assert.rejects(
+            waiting,
+            /last seen: member f03 is still in etcd\nTo allow more time, raise `timeouts\.leave`\.\nRunbook: .*#leave-in-progress/,
+        );
     });
 });
 
