@@ -25,7 +25,7 @@ describe("the runbook", () => {
         it(`tells for ${topic} how to look, how to repair, and when it is safe to go on`, () => {
             assert.ok(headings.includes(topic));
             const parts =
-                /\*\*Look\.\*\*(?<look>[^]*)\*\*Repair\.\*\*(?<repair>[^]*)\*\*Safe to go on when\*\*(?<safe>[^]*)/;
+                /\*\*Check\.\*\*(?<look>[^]*)\*\*Repair\.\*\*(?<repair>[^]*)\*\*Safe to continue when\*\*(?<safe>[^]*)/;
             const { look = "", repair = "", safe = "" } = parts.exec(section(topic))?.groups ?? {};
             assert.ok(commandsIn(look).length > 0, "no commands to look");
             assert.ok(commandsIn(repair).length > 0, "no commands to repair");
