@@ -1,11 +1,11 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { labelSelinux } from "../stages/files/label-selinux";
-import { checkFiles, putFiles } from "../stages/files/program-files";
+import { checkFiles, dropFiles, putFiles } from "../stages/files/program-files";
 import { stageFirstBinary } from "../stages/files/stage-binary";
 import { giveOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
-import { giveEnvironment } from "../stages/service/environment";
+import { giveEnvironment, writeEnvironment } from "../stages/service/environment";
 import {
     type Founder,
     installFirstService,
@@ -22,26 +22,29 @@ import { pipeline, Result, step } from "./pipeline";
  * Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). `confirm` repeats the
  * decision before the service is installed, because from then on a reboot would start it.
  */
-export const bootstrapController = pipeline(({ hostFacts, version }: Founder, confirm: () => Promise<void>) => {
-    const clusterId = new Result(NO_CLUSTER_YET);
-    return [
-        hostFacts.status.state !== "answers" && [
-            checkFiles,
-            runBeforeAdd,
-            recordBootstrap,
-            hostFacts.units.controller && stopService,
-            putFiles,
-            step(stageFirstBinary, version),
-            labelSelinux,
-            writeConfiguration,
-            giveEnvironment,
-            confirm,
-            installFirstService,
-            step(giveOwners, { files: [], directories: [], orphans: [] }),
-            startService,
-        ],
-        clusterId.from(waitForCluster),
-        sealService,
-        step(spendTicket, clusterId),
-    ];
-});
+export const bootstrapController = pipeline(
+    ({ hostFacts, version, keepsRunning }: Founder, confirm: () => Promise<void>) => {
+        const clusterId = new Result(NO_CLUSTER_YET);
+        return [
+            !keepsRunning && [
+                checkFiles,
+                runBeforeAdd,
+                recordBootstrap,
+                hostFacts.units.controller && stopService,
+                putFiles,
+                step(dropFiles, {}),
+                step(stageFirstBinary, version),
+                labelSelinux,
+                writeConfiguration,
+                hostFacts.environment === undefined ? giveEnvironment : writeEnvironment,
+                confirm,
+                installFirstService,
+                step(giveOwners, { files: [], directories: [], orphans: [] }),
+                startService,
+            ],
+            clusterId.from(waitForCluster),
+            sealService,
+            step(spendTicket, clusterId),
+        ];
+    },
+);

@@ -30,6 +30,8 @@ export interface BootstrapPlan {
     readonly nodeName: string;
     readonly peerAddress: string;
     readonly version: string;
+    /** k0s runs from an interrupted bootstrap, and other controllers may have joined it, so it is not reinstalled. */
+    readonly keepsRunning: boolean;
     /** Other hosts with an unused ticket of this stack, left by a run in which they were first. */
     readonly staleTickets: readonly HostFacts[];
 }
@@ -55,7 +57,11 @@ export function planBootstrap(
     const isOwn = (host: HostFacts): boolean =>
         partsOf(ticketOn(host)?.owner ?? "").stack === partsOf(inputs.owner).stack;
     // Its etcd has started, so finishing the bootstrap creates nothing new.
-    if (responds(first) && isOwn(first) && hasEtcdLog(first)) return planOn(first, inputs, []);
+    if (responds(first) && isOwn(first) && hasEtcdLog(first)) {
+        const keepsRunning =
+            first.status.state === "answers" && others.some((host) => !responds(host) || holdsK0s(host));
+        return planOn(first, inputs, { staleTickets: [], keepsRunning });
+    }
 
     const serving = [first, ...others].find(servesCluster);
     const why = declaredCluster(inputs, knownCluster) ?? (serving && `${serving.address} is a running controller`);
@@ -69,7 +75,7 @@ export function planBootstrap(
         ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
     ];
     if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
-    return refuseUnfit(first, inputs) ?? planOn(first, inputs, staleTickets);
+    return refuseUnfit(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false });
 }
 
 export function refuseBootstrap(evidence: readonly string[]): Refusal {
@@ -125,7 +131,11 @@ function refuseUnfit(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
     return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
 }
 
-function planOn(host: HostFacts, inputs: NodeInputs, staleTickets: readonly HostFacts[]): BootstrapPlan | Refusal {
+function planOn(
+    host: HostFacts,
+    inputs: NodeInputs,
+    resumed: Pick<BootstrapPlan, "staleTickets" | "keepsRunning">,
+): BootstrapPlan | Refusal {
     const { version } = inputs.k0s;
     if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);
     const unsupported = unsupportedVersion(version);
@@ -134,7 +144,7 @@ function planOn(host: HostFacts, inputs: NodeInputs, staleTickets: readonly Host
     if (!peer.ok) return { ...refuse(peer.why, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);
     return (
-        checkGuards({ host }) ?? { kind: "bootstrap", host, nodeName, peerAddress: peer.address, version, staleTickets }
+        checkGuards({ host }) ?? { kind: "bootstrap", host, nodeName, peerAddress: peer.address, version, ...resumed }
     );
 }
 

@@ -64,13 +64,14 @@ function refuseRival({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Ref
 function founderOf(
     target: HostView,
     inputs: NodeInputs,
-    { host, nodeName, peerAddress, version }: BootstrapPlan,
+    { host, nodeName, peerAddress, version, keepsRunning }: BootstrapPlan,
 ): Founder {
     return {
         ...machineFor(target, inputs, host),
         nodeName,
         peerAddress,
         version,
+        keepsRunning,
         token: ticketOn(host)?.token ?? "",
         begunBefore: true,
         held: NO_LOCK,

@@ -20,6 +20,7 @@ import { requireServiceStays } from "./service-stays";
 /** The first controller of a cluster that does not exist yet. */
 export interface Founder extends Installation {
     readonly version: string;
+    readonly keepsRunning: boolean;
 }
 
 const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;

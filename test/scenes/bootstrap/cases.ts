@@ -133,13 +133,15 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         },
     },
     {
-        title: "keeps the etcd data of an unfinished bootstrap through a destroy, and finishes it later",
+        title: "keeps the etcd data of an unfinished bootstrap through a destroy, and finishes it with new inputs",
         async play(site) {
-            assert.ok(await site.killedUp(ONE, isStart));
+            assert.ok(await site.killedUp(ONE, isStart, ON_HOST));
             await site.wait();
             await site.destroy();
-            await site.up(ONE);
+            await site.up(ONE, { installFlags: ["--debug"] });
             site.assertCluster(ONE);
+            assert.ok(site.sim.find("c1").units.installed?.args.includes("--debug"));
+            assert.deepEqual(existing(site, WRITTEN), []);
         },
     },
     ...ONCE_CASES,
