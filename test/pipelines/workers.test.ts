@@ -175,7 +175,7 @@ describe("removing a worker", () => {
             const world = blockedScene();
             await assert.rejects(remove(world), (error: Error) => {
                 assert.ok(error instanceof TimeoutError);
-                assert.match(error.message, /Node w1 is schedulable again, because the removal stopped there\.$/);
+                assert.match(error.message, /Node w1 is schedulable again, because the operation stopped there\.$/);
                 return true;
             });
             assert.deepEqual(only(world.calls, "w1 service", "kube delete", "w1 reset"), []);

@@ -63,7 +63,7 @@ export const undoCordon = stage(
         // Its kubelet is gone, stopped by the removal itself perhaps: nothing would run there.
         if (!hasWorkingKubelet(node)) return fate("stays cordoned, because it is NotReady");
         await schedulable(operation);
-        return fate("is schedulable again, because the removal stopped there");
+        return fate("is schedulable again, because the operation stopped there");
     },
     { belongsTogether: true },
 );

@@ -15,8 +15,6 @@ import { markHost, noteSettings } from "../record-operation";
 import { blankLeftToken } from "../service/install-service";
 import { nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { nodeNamed } from "../../model/named";
-import { UPGRADING_ANNOTATION } from "../../model/upgrade";
 
 const TAINT_ATTEMPTS = 5;
 
@@ -50,9 +48,7 @@ async function markNode(operation: HostOperation, deadline: Deadline, seen?: str
     const apiServer = operation.kind === "worker" ? (seen ?? (await readApiServer(operation, deadline))) : undefined;
     await bringLabels(operation, {});
     await bringTaints(operation, { previous: [], all: false });
-    const { annotations = {} } = nodeNamed(operation.clusterFacts.nodes, operation.nodeName) ?? {};
     await operation.cluster.kube.annotateNode(operation.nodeName, {
-        ...(UPGRADING_ANNOTATION in annotations && { [UPGRADING_ANNOTATION]: null }),
         [OWNER_ANNOTATION]: operation.inputs.owner,
         [TOKEN_ANNOTATION]: operation.token,
         [POOL_ANNOTATION]: operation.inputs.pool?.name ?? null,

@@ -62,7 +62,7 @@ describe("drains of a simulated cluster", () => {
                 /eviction fails: shop\/hooked \(Internal error occurred: failed calling webhook "guard\.example\.com"/,
                 /waiting for finalizers: shop\/queue \(example\.com\/drained\)/,
                 /mirror pods, left alone: kube-system\/static/,
-                /Node w1 is schedulable again, because the removal stopped there\./,
+                /Node w1 is schedulable again, because the operation stopped there\./,
             ]) {
                 assert.match(error.message, part);
             }
