@@ -56,7 +56,7 @@ export async function podsOf(machine: Machine, app: string): Promise<SeenPod[]> 
 /** Every number of ready replicas that the Deployment had while the action ran. */
 export async function replicasDuring(machine: Machine, action: () => Promise<unknown>): Promise<number[]> {
     // The watch ends when the API server restarts.
-    const get = `while :; do k0s kubectl get deployment shop --watch -o jsonpath="{.status.readyReplicas}{'\\n'}"; sleep 2; done`;
+    const get = `while :; do k0s kubectl get deployment shop --watch -o jsonpath="{.kind} {.status.readyReplicas}{'\\n'}"; sleep 2; done`;
     await on(machine, `systemd-run -q --unit=watch-shop sh -c '${get.replaceAll("'", `'\\''`)} > /tmp/shop.log'`);
     try {
         await action();
@@ -64,7 +64,8 @@ export async function replicasDuring(machine: Machine, action: () => Promise<unk
         await on(machine, "systemctl stop watch-shop; true");
     }
     const lines = (await on(machine, "cat /tmp/shop.log")).trimEnd().split("\n");
-    return lines.map(Number);
+    // A watch that breaks prints a Status.
+    return lines.filter((line) => line.startsWith("Deployment")).map((line) => Number(line.split(" ")[1] ?? 0));
 }
 
 /** A pod on that node which ends only when `release` lets it: whoever drains the node waits here. */
