@@ -66,6 +66,7 @@ async function resetOurs(
     await resetAfterEnd({
         ...{ kind: kindOf(inputs.role), inputs: inputsOnHost(inputs, host), log, hostFacts: host, progress },
         target: target.onMachine(machineOf(host)),
+        isLastController: inputs.role !== "worker",
     });
 }
 

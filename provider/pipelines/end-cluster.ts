@@ -7,14 +7,14 @@ import { recordOf, recordRemoval } from "../stages/record-operation";
 import { stopLastController, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import { resetMachine } from "./remove-worker";
-import { pipeline, step } from "./pipeline";
+import { on, pipeline, step } from "./pipeline";
 
 /**
  * Removes the last controller, which destroys the cluster. No other controller exists, so it is its own helper (safety.md 24).
  * `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
 export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void) => [
-    step(requireResettable, true),
+    on({ ...host, isLastController: true }, requireResettable),
     runBeforeRemove,
     step(backUpBefore, "remove"),
     step(proveUnchanged, "removing the last controller"),

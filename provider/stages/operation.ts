@@ -73,7 +73,10 @@ export interface HostOperation extends Operation {
 }
 
 /** What of an operation is about its machine alone, also where there is no cluster any more. */
-export type Machine = Pick<HostOperation, "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts">;
+export interface Machine extends Pick<HostOperation, "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts"> {
+    /** No other controller remains, so this host may hold the only encryption key for the cluster's backups. */
+    readonly isLastController?: boolean;
+}
 
 /** What installing k0s on a host needs. It contacts no cluster, so it also serves the first controller. */
 export interface Installation extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "begunBefore"> {

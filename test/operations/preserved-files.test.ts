@@ -51,6 +51,17 @@ describe("files in the directories that a reset empties", function () {
         assert.deepEqual(preserved(c1), ["audit.log", "encryption.cfg"]);
     });
 
+    it("preserves the encryption key of a last controller that cannot start", async () => {
+        world = await World.start([]);
+        const { id, outs } = await world.create("c1", { ...LAST, onUnreachable: "remove-from-cluster" });
+        const c1 = world.sim.find("c1");
+        addMkectlFiles(c1);
+        c1.stopService();
+        c1.files.removeTree(`${DATA}/etcd`);
+        await controller.delete(id, outs);
+        assert.deepEqual(preserved(c1), ["audit.log", "encryption.cfg"]);
+    });
+
     it("refuses a removal before any change if files cannot be preserved", async () => {
         world = await World.start(["w1"]);
         const { id, outs } = await world.create("w1");

@@ -19,8 +19,8 @@ import { putOn } from "../record-operation";
 const CHECKING = "checking the directories";
 
 /** The directories that a reset of this machine empties, and what happens to the files in them (safety.md 15). */
-export async function resetScope(machine: Machine, deadline: Deadline, isLastController = false): Promise<DirsToEmpty> {
-    const { inputs, hostFacts, progress, kind } = machine;
+export async function resetScope(machine: Machine, deadline: Deadline): Promise<DirsToEmpty> {
+    const { inputs, hostFacts, progress, kind, isLastController = false } = machine;
     const { dataDir, kubeletRootDir } = inputs;
     const { files = [], directories = [] } = putOn(machine) ?? {};
     const args = unitOf(hostFacts)?.args ?? inputs.installFlags;
@@ -59,11 +59,11 @@ async function configuredFiles(
 }
 
 /** Refuses, before the operation changes anything, if the reset could not preserve the files it has to. */
-export async function requireResettable(machine: Machine, isLastController = false): Promise<void> {
+export async function requireResettable(machine: Machine): Promise<void> {
     const { target, inputs, log } = machine;
     const deadline = Deadline.afterSeconds(inputs.timeouts.reset, "timeouts.reset");
     const report = await tellingProgress(log, CHECKING, deadline, async () =>
-        target.checkReset(await resetScope(machine, deadline, isLastController), deadline),
+        target.checkReset(await resetScope(machine, deadline), deadline),
     );
     refuseIfBlocked(machine, CHECKING, report);
     if (report.preserved === undefined) return;
