@@ -59,6 +59,18 @@ describe("a worker whose only controller is down", () => {
         });
     }
 
+    it("keeps a working virtual IP that cluster.controllers has listed", async () => {
+        const host = world.sim.find("w1");
+        const virtual = host.address.replace(/\d+$/, "9");
+        world.sim.balancer(virtual, ["c2", "c3"]);
+        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), virtual));
+        host.stopService();
+        const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 1 };
+        const cluster = { controllers: [{ host: virtual, connection }] };
+        await world.update("w1", worker.id, { ...worker.outs, cluster });
+        assert.equal(serverOf(host), virtual);
+    });
+
     it("keeps the address of a load balancer that k0s does not know", async () => {
         const { sim } = world;
         const host = sim.find("w1");

@@ -14,17 +14,18 @@ const STAGE = "redirecting the kubelet";
  * left stopped, so that an interrupted run never leaves it running with the old address.
  *
  * Only a controller's address is replaced: any other may be the user's load balancer. `listedBefore` holds the stored
- * `cluster.controllers`.
+ * `cluster.controllers`, which may include a virtual IP, so those addresses are replaced only if they are unreachable.
  */
 export const redirectKubelet = stage(
     STAGE,
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, lost: HostPort, listedBefore: readonly string[], deadline: Deadline) => {
         const { target, cluster, inputs, held } = operation;
-        if (!shareAddress([lost.host], [...listedBefore, ...(await controllerAddresses(operation))])) {
+        if (!shareAddress([lost.host], await controllerAddresses(operation))) {
             const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
             if (isOpen) return answer(false, nothingToDo(`${withPort(lost)} accepts connections`));
-            throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
+            if (!shareAddress([lost.host], listedBefore))
+                throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
         }
         const next = apiServerOf(cluster.config, cluster.helper.address);
         if (shareAddress([next.host], [lost.host])) throw refusal(operation, lost, "it is spec.api.externalAddress");
