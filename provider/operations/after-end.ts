@@ -2,29 +2,28 @@ import { isAfterEnd, planAfterEnd } from "../decide/plans/last-controller";
 import { isRefusal } from "../decide/plans/refusal";
 import type { HostView } from "../adapters/host";
 import { machineOf } from "../adapters/host/machine";
-import { ConnectionError, type MkeError, reasonOf } from "../basics/errors";
+import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { skippedHooks } from "../stages/hooks";
 import { newProgress } from "../stages/operation";
 import { resetAfterEnd } from "../pipelines/end-cluster";
 import { refusedBy } from "./refused";
-import type { Run } from "../run/run";
-import { logOf, type Node, openTarget, probeTarget } from "./session";
-import { inputsOf, type NodeOutputs } from "../state/outputs";
+import { glanceSeconds, logOf, type Node, openTarget, probeTarget } from "./session";
+import type { NodeOutputs } from "../state/outputs";
 import { inputsOnHost } from "../decide/host/layout";
 
 /**
  * Removes what is left of a node on its machine, where the recorded end of its cluster leaves nothing else to do (safety.md 24).
  * False: the cluster has not ended, as far as is recorded.
  */
-export async function removedAfterEnd(run: Run, outs: NodeOutputs): Promise<boolean> {
-    const inputs = inputsOf(outs);
+export async function removedAfterEnd(node: Node, outs: NodeOutputs): Promise<boolean> {
+    const { inputs, run } = node;
     const isRecorded = run.hasEnded(outs.clusterId);
     const mayHaveEnded = kindOf(inputs.role) === "controller" && inputs.onLastController === "reset";
     if (!isRecorded && !mayHaveEnded) return false;
     const target = openTarget({ inputs, state: outs });
-    const host = await probe(target, inputs, outs);
+    const host = await (isRecorded ? probe(target, inputs, outs) : probeBriefly(target, node, outs));
     if (host === undefined) return isRecorded && withoutMachine(inputs);
     if (!isRecorded && !isAfterEnd(host, outs)) return false;
     await resetOurs(inputs, outs, { target, host });
@@ -76,6 +75,25 @@ async function probe(target: HostView, inputs: NodeInputs, state: NodeOutputs): 
     } catch (error) {
         if (error instanceof ConnectionError) return undefined;
         throw error;
+    }
+}
+
+/** Leaves the wait for a silent host to the ordinary removal, which can ask the cluster whether the host is dead. */
+async function probeBriefly(
+    target: HostView,
+    { inputs, run }: Node,
+    state: NodeOutputs,
+): Promise<HostFacts | undefined> {
+    const connect = Math.max(glanceSeconds(inputs) - run.silent.silentFor(inputs.host) / 1000, 1);
+    const askedAt = performance.now();
+    try {
+        return await probeTarget(target, { inputs: { ...inputs, timeouts: { ...inputs.timeouts, connect } }, state });
+    } catch (error) {
+        // A timeout after the login means a slow host, not a dead one.
+        if (error instanceof TimeoutError) return probe(target, inputs, state);
+        if (!(error instanceof ConnectionError)) throw error;
+        if (error.retryable) run.silent.add(inputs.host, askedAt);
+        return undefined;
     }
 }
 

@@ -41,7 +41,7 @@ export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
 }
 
 async function removeNode(node: Node, outs: NodeOutputs, itself: Removal): Promise<void> {
-    if (await removedAfterEnd(node.run, outs)) return;
+    if (await removedAfterEnd(node, outs)) return;
     const work = removing(node, outs, itself);
     const cluster = { wasReached: false };
     const decide: typeof work.decide = (session, seen) => {
