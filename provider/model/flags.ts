@@ -31,6 +31,15 @@ export function valuesOf(flags: readonly string[], name: string): string[] {
     return flags.map(splitFlag).flatMap((flag) => (flag.name === name ? [flag.value] : []));
 }
 
+/** The last value of a flag with one of these names, written as `--flag=value` or `--flag value`. */
+export function flagValue(args: readonly string[], ...names: string[]): string | undefined {
+    const values = args.flatMap((arg, index) => {
+        if (names.includes(arg)) return args.slice(index + 1, index + 2);
+        return names.filter((name) => arg.startsWith(`${name}=`)).map((name) => arg.slice(name.length + 1));
+    });
+    return values.at(-1);
+}
+
 /**
  * Addresses that the program names for the node, the primary one first: `privateAddress`, else the kubelet's `--node-ip` among
  * flags of k0s. Two are one of each family.

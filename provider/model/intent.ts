@@ -1,3 +1,4 @@
+import { shellWord } from "../basics/shell";
 import { shareAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
 import type { Ticket } from "./bootstrap";
@@ -74,9 +75,4 @@ export const REMOVE_UNREACHABLE = "PULUMI_MKE_REMOVE_UNREACHABLE";
 /** The command that permits removing exactly these hosts, for one run. */
 export function removeUnreachableCommand(hosts: readonly string[]): string {
     return `${REMOVE_UNREACHABLE}=${shellWord([...new Set(hosts)].join(","))} pulumi up`;
-}
-
-/** Quotes text for a command that is printed for the user to run. */
-export function shellWord(text: string): string {
-    return /^[\w.,:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

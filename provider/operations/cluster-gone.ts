@@ -1,5 +1,5 @@
 import { ConnectionError } from "../basics/errors";
-import { shellWord } from "../model/intent";
+import { shellWord } from "../basics/shell";
 import { kindOf } from "../model/inputs";
 import { urnOf } from "../model/owner";
 import type { NodeOutputs } from "../state/outputs";

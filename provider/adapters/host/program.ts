@@ -10,6 +10,7 @@
  * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, so that a profile may print what it likes before it
  * and a logout script after it.
  */
+import { shellQuote } from "../../basics/shell";
 
 export const PROGRAM_NAMES = [
     "probe",
@@ -148,5 +149,5 @@ function watchdog(seconds: number): string {
 function assignment(key: string, value: string): string {
     if (!KEY.test(key)) throw new Error(`invalid script variable name: ${key}`);
     if (value.includes("\0")) throw new Error(`the value of ${key} contains a NUL character`);
-    return `${key}='${value.replaceAll("'", "'\\''")}'`;
+    return `${key}=${shellQuote(value)}`;
 }

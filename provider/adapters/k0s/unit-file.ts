@@ -1,4 +1,5 @@
 import { splitCommandLine, unescaped } from "../host/unit-command";
+import { shellQuote } from "../../basics/shell";
 import type { NodeKind } from "../../model/inputs";
 
 /** How the host starts services. */
@@ -47,7 +48,7 @@ const QUOTES: Readonly<Record<Init, (arg: string) => string>> = {
             .replace(/[%$]/g, "$&$&")
             .replaceAll(" ", "\\x20")
             .replaceAll("\t", "\\x09"),
-    openrc: (arg) => `'${arg.replace(/[\\"$`]/g, "\\$&").replaceAll("'", "'\\''")}'`,
+    openrc: (arg) => shellQuote(arg.replace(/[\\"$`]/g, "\\$&")),
 };
 
 function splitAs(init: Init, command: string): string[] {

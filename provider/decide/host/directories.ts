@@ -5,7 +5,7 @@ import type { Role } from "../../model/inputs";
 import { type Refusal, refuse } from "../plans/refusal";
 import { markerOf } from "../state/identity";
 import { unitOf } from "../state/scenario";
-import { flagValue } from "./reset-files";
+import { flagValue } from "../../model/flags";
 
 /** Where k0s keeps everything (k0s 1.36.3, pkg/constant). */
 export const DATA_DIR = "/var/lib/k0s";

@@ -48,12 +48,3 @@ function referencesInFlags(args: readonly string[]): Reference[] {
         use: "unknown",
     }));
 }
-
-/** The last value of a flag with one of these names, written as `--flag=value` or `--flag value`. */
-export function flagValue(args: readonly string[], ...names: string[]): string | undefined {
-    const values = args.flatMap((arg, index) => {
-        if (names.includes(arg)) return args.slice(index + 1, index + 2);
-        return names.filter((name) => arg.startsWith(`${name}=`)).map((name) => arg.slice(name.length + 1));
-    });
-    return values.at(-1);
-}

@@ -1,11 +1,10 @@
 /** The settings that mkectl gives a node (k0sproject/k0sctl#986; MKE 4 documentation, "kubelet"). */
-import { namesIn, splitFlag, valuesOf } from "../../model/flags";
+import { flagValue, namesIn, splitFlag, valuesOf } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
 import { runningDirectories } from "../host/directories";
-import { flagValue } from "../host/reset-files";
 import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
 import { unitOf } from "../state/scenario";
 

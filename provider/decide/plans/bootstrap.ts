@@ -1,6 +1,7 @@
 /** Whether a new cluster may be created on a host (safety.md 27). */
 import { isSameMachine } from "../../model/addresses";
 import { ticketOn } from "../../model/bootstrap";
+import { flagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { unsupportedVersion } from "../../model/k0s-version";
@@ -150,6 +151,6 @@ function planOn(
 
 /** For a controller that another tool installed first. Adoption changes no service, so this is only a warning (safety.md 6). */
 export function unsealedWarning({ units: { controller } }: HostFacts): string | undefined {
-    if (controller === undefined || controller.args.some((arg) => /^--token-file(=|$)/.test(arg))) return undefined;
+    if (controller === undefined || flagValue(controller.args, "--token-file") !== undefined) return undefined;
     return "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data";
 }

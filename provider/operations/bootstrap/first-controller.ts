@@ -10,7 +10,7 @@ import {
 import { isRefusal, type Refusal } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, type Ticket, ticketOn } from "../../model/bootstrap";
 import type { NodeInputs } from "../../model/inputs";
-import { shellWord } from "../../model/intent";
+import { shellWord } from "../../basics/shell";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import type { Founder } from "../../stages/service/first-controller";
 import type { Addition } from "../add-node";

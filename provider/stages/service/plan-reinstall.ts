@@ -13,7 +13,7 @@ import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, type ErrorDetails, RefusedError } from "../../basics/errors";
 import type { KnownSettings, NodeSettings } from "../../model/host";
-import { normalFlags, sameFlags } from "../../model/flags";
+import { flagValue, normalFlags, sameFlags } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation } from "../operation";
 import { fileReferences } from "../files/referred-files";
@@ -226,7 +226,7 @@ function isYaml(text: string | undefined): boolean {
 }
 
 function configPathIn(args: readonly string[]): string {
-    return args.find((arg) => arg.startsWith("--config="))?.slice("--config=".length) ?? CONFIG_PATH;
+    return flagValue(args, "--config") ?? CONFIG_PATH;
 }
 
 /**

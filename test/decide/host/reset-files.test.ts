@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { classifyFiles, flagValue } from "../../../provider/decide/host/reset-files";
+import { classifyFiles } from "../../../provider/decide/host/reset-files";
+import { flagValue } from "../../../provider/model/flags";
 
 const NONE = { args: [], references: [], created: [], isLastController: false };
 
