@@ -2,7 +2,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { resolve } from "node:path";
 import { sumOfFile } from "../provider/adapters/local/file-sum";
 import { messageOf } from "../provider/basics/errors";
-import type { FileArgs } from "./args";
+import type { FileArgs } from "./settings-args";
 import { lift, whenKnown } from "./lift";
 import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";

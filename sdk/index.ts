@@ -1,20 +1,17 @@
 /** Nodes of MKE 4 and k0s clusters as Pulumi resources. */
+export type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs, PoolArgs } from "./args";
 export type {
     BackupArgs,
     DrainArgs,
     FileArgs,
     HookArgs,
+    K0sArgs,
     LockArgs,
     MkeArgs,
-    RegistryArgs,
-    K0sArgs,
-    MkeControllerNodeArgs,
-    MkeWorkerNodeArgs,
-    NodeArgs,
-    PoolArgs,
     PreflightArgs,
+    RegistryArgs,
     TimeoutArgs,
-} from "./args";
+} from "./settings-args";
 export type {
     ClusterArgs,
     ConnectionArgs,

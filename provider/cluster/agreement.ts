@@ -115,3 +115,20 @@ function describe({ connection, members }: Testimony): string {
     const list = members.length === 0 ? "that no longer responds" : `of ${members.join(", ")}`;
     return `${address} has cluster ${clusterId}, CA ${caFingerprint}, etcd ${memberIdToHex(etcdClusterId)} ${list}`;
 }
+
+/** The cluster that the program or the state expects. */
+export interface Pins {
+    readonly clusterId?: string;
+    readonly caFingerprint?: string;
+}
+
+export function pinMismatch(pins: Pins, { helperFacts }: ClusterConnection): string | undefined {
+    const { clusterId = helperFacts.clusterId, caFingerprint = helperFacts.caFingerprint } = pins;
+    if (clusterId !== helperFacts.clusterId) {
+        return `it belongs to another cluster: ${helperFacts.clusterId}, not ${clusterId}`;
+    }
+    if (caFingerprint !== helperFacts.caFingerprint) {
+        return `its cluster has another CA: ${helperFacts.caFingerprint}, not ${caFingerprint}`;
+    }
+    return undefined;
+}

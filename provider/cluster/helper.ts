@@ -4,7 +4,7 @@ import { shareAddress } from "../model/addresses";
 import type { ControllerAddress } from "../model/inputs";
 import type { Log } from "../basics/log";
 import type { Member } from "../model/cluster";
-import { agreed } from "./agreement";
+import { agreed, pinMismatch, type Pins } from "./agreement";
 import { type ClusterConnection, type ControllerClients, NoCluster, OtherCluster, Unusable } from "./controller";
 import type { HostFacts } from "../model/host";
 import { LoneControllerError, noHelper, OtherClusterError, type Skipped, skippedFor } from "./no-helper";
@@ -32,7 +32,7 @@ export interface HelperRequest {
     readonly target: string | undefined;
     /** Hosts among the candidates that were found to be the target, under other addresses. */
     readonly itself?: readonly string[];
-    readonly pins: { readonly clusterId?: string; readonly caFingerprint?: string };
+    readonly pins: Pins;
     /**
      * Only to look: with a pinned cluster id, the word of the first one that can be used is enough. Before a change, and at
      * the first contact, all that answer must agree (safety.md 1).
@@ -288,15 +288,4 @@ async function connectThrough(
     if (mismatch === undefined) return connection;
     connection.close();
     throw new OtherCluster(mismatch);
-}
-
-function pinMismatch(pins: HelperRequest["pins"], { helperFacts }: ClusterConnection): string | undefined {
-    const { clusterId = helperFacts.clusterId, caFingerprint = helperFacts.caFingerprint } = pins;
-    if (clusterId !== helperFacts.clusterId) {
-        return `it belongs to another cluster: ${helperFacts.clusterId}, not ${clusterId}`;
-    }
-    if (caFingerprint !== helperFacts.caFingerprint) {
-        return `its cluster has another CA: ${helperFacts.caFingerprint}, not ${caFingerprint}`;
-    }
-    return undefined;
 }

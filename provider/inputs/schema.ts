@@ -1,21 +1,16 @@
-import { isIP } from "node:net";
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME } from "../model/node-name";
-import { DEFAULT_LOGIN } from "../model/ssh-login";
-import { isBag } from "../model/bag";
+import { cluster, connection, host, seconds } from "./connection-schema";
 import { hostFiles } from "./host-files";
-import { hints, hookHints, NOT_A_PATH } from "./hints";
+import { hints, hookHints } from "./hints";
 import { directory, filePath, installFlag, labelKey, labelValue, taint } from "./kubernetes-text";
-import { hostKey, privateKey } from "./key-text";
-import { oneLine, privateAddress } from "./login-text";
-import { connectionShape } from "./open-ssh";
+import { privateAddress } from "./login-text";
 import { none, only, onlyDefault } from "./one-kind";
 import {
     anything,
     bool,
     described,
     type Field,
-    type Fields,
     list,
     map,
     number,
@@ -23,90 +18,13 @@ import {
     oneOf,
     orFalse,
     pattern,
-    quote,
-    type Report,
     type Shape,
     text,
 } from "./shape";
 import { certificate, command, downloadUrl, passphrase, variableName, variableValue } from "./value-text";
 
-const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$/;
-
-/** Nothing but numbers and points is a mistyped address: no top-level domain is a number. */
-const NUMBERS = /^[0-9.]+$/;
-
-/** Underscores are for OpenSSH aliases: see `checkAlias`. */
-const host = text((value) =>
-    isIP(value) !== 0 || (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !NUMBERS.test(value))
-        ? undefined
-        : `must be an IP address or a host name, without user, port or brackets, got ${quote(value)}`,
-);
-
-const seconds = number({ min: 0, expected: "0 or more seconds" });
 const someSeconds = number({ min: 1, expected: "1 second or more" });
 const amount = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
-
-const login: Fields = {
-    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: DEFAULT_LOGIN.user },
-    port: {
-        shape: number({ min: 1, max: 65535, integer: true, expected: "a port from 1 to 65535" }),
-        fallback: DEFAULT_LOGIN.port,
-    },
-    privateKey: { shape: text(privateKey) },
-    privateKeyPassword: { shape: text() },
-    password: { shape: text() },
-    agentSocketPath: { shape: text() },
-    hostKey: { shape: text(hostKey) },
-    dialErrorLimit: {
-        shape: number({ min: -1, integer: true, expected: "a whole number, or -1 for no limit" }),
-        fallback: 10,
-    },
-    perDialTimeout: { shape: seconds, fallback: 15 },
-};
-
-const proxy = object(
-    { host: { shape: host, required: "is required: the address of the bastion host" }, ...login },
-    { proxy: "a proxy of a proxy is not supported", sudoPassword: "nothing runs as root on a bastion host" },
-);
-
-const connection = connectionShape(
-    { ...login, proxy: { shape: proxy }, sudoPassword: { shape: text(oneLine) } },
-    {
-        host: "must be omitted or equal the resource's host",
-        address: "is not supported here; use the resource's host",
-        keyPath: NOT_A_PATH,
-        bastion: "is not supported here; use proxy",
-    },
-);
-
-const controller = object({
-    host: { shape: host, required: "is required: the address of the controller" },
-    connection: { shape: connection },
-});
-
-const controllerList = list(
-    described({ anyOf: [host.schema, controller.schema] }, (value, at, report) =>
-        (isBag(value) ? controller : host)(value, at, report),
-    ),
-);
-
-const cluster = object({
-    controllers: {
-        shape: described({ ...controllerList.schema }, controllers),
-        required: 'is required: at least one controller of the cluster, ["10.0.0.11"]',
-    },
-    connection: { shape: connection, fallback: {} },
-    id: {
-        shape: pattern(
-            /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/,
-            "the UID of the kube-system namespace, in lower case",
-        ),
-    },
-    caFingerprint: { shape: pattern(/^sha256:[0-9a-f]{64}$/, "sha256:<64 hexadecimal digits, lower case>") },
-    // A lone controller may be removed only by its own rule (`onLastController`); etcd gains nothing from more than seven.
-    minControllers: { shape: controllerCount(), fallback: 1 },
-    maxControllers: { shape: controllerCount(), fallback: 7 },
-});
 
 const k0s = object(
     {
@@ -299,17 +217,8 @@ export const NODE_SHAPES: Readonly<Record<NodeKind, Shape>> = {
     worker: object(NODE_FIELDS.worker, { ...hints, k0sConfig: "only controllers have a k0s configuration" }),
 };
 
-function controllers(value: unknown, at: string, report: Report): unknown {
-    if (Array.isArray(value) && value.length === 0) report(at, "must name at least one controller of the cluster");
-    return controllerList(value, at, report);
-}
-
 function numberOrText(asNumber: Shape, asText: Shape): Shape {
     return described({ anyOf: [{ ...asNumber.schema }, { ...asText.schema }] }, (value, at, report) =>
         (typeof value === "string" ? asText : asNumber)(value, at, report),
     );
-}
-
-function controllerCount(): Shape {
-    return number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 }

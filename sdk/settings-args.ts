@@ -1,0 +1,216 @@
+/** The nested settings of a node's inputs. */
+import type { Input } from "@pulumi/pulumi";
+
+/** Version and source of the k0s binary. A change affects a running node only with `upgrade: "in-place"`. */
+export interface K0sArgs {
+    /** k0s version to install, 1.32 or newer, e.g. `v1.36.3+k0s.2`. Default: the version of an existing controller. */
+    version?: Input<string>;
+    /**
+     * URL from which the host downloads the k0s binary. An `http://` URL requires `sha256`. Stored as a secret if it
+     * contains credentials or a query. Cannot be combined with `localPath` or `ociArtifact`. Default: the binary is
+     * copied from an existing controller.
+     */
+    downloadUrl?: Input<string>;
+    /**
+     * Expected SHA-256 of the k0s binary, 64 hexadecimal digits. Requires `downloadUrl` or `localPath`. Default: not
+     * verified.
+     */
+    sha256?: Input<string>;
+    /**
+     * Path of a k0s binary on the machine that runs Pulumi, absolute or relative to the project directory. Cannot be
+     * combined with `downloadUrl` or `ociArtifact`. Default: none.
+     */
+    localPath?: Input<string>;
+    /**
+     * OCI artifact that contains the k0s binary: `registry/path:tag` or `registry/path@sha256:…`. Pulled with the
+     * `registry` settings. Cannot be combined with `downloadUrl` or `localPath`. Default: none.
+     */
+    ociArtifact?: Input<string>;
+    /**
+     * Path of the k0s binary on the host. Must be absolute and outside `dataDir`. Default `/usr/local/bin/k0s`, or
+     * `/opt/bin/k0s` on Flatcar.
+     */
+    installPath?: Input<string>;
+}
+
+/** How the node is drained before removal. A change applies to later operations. */
+export interface DrainArgs {
+    /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
+    enabled?: Input<boolean>;
+    /** Seconds to wait for evictions, and then again for volumes to detach. Excludes the wait for other drains. Default 300. */
+    timeout?: Input<number>;
+    /** Termination grace period of evicted pods in seconds; -1 uses each pod's own value. Default -1. */
+    gracePeriod?: Input<number>;
+    /**
+     * What to do if the drain fails. `continue` logs a warning and removes the node with its remaining pods, as mkectl
+     * does. `fail` aborts the removal. Default `continue`.
+     */
+    onFailure?: Input<"continue" | "fail">;
+    /**
+     * Maximum number of nodes draining at once in the cluster, including those of other stacks. Must be at least 1.
+     * Default 1.
+     */
+    concurrency?: Input<number>;
+}
+
+/**
+ * Cluster backups before and after each etcd membership change. A change applies to later operations. By default,
+ * `k0s backup` runs on an existing controller, which keeps the last five archives (mode 0600).
+ */
+export interface BackupArgs {
+    /** Skip the backups. Cannot be combined with `directory`. Default false. */
+    skip?: Input<boolean>;
+    /**
+     * Directory for backups on the machine that runs Pulumi, absolute or relative to the project directory. Requires
+     * `passphrase` or `unencrypted`. Default: backups stay on the controller.
+     */
+    directory?: Input<string>;
+    /**
+     * Passphrase that encrypts backups in `age` format. Must be at least 12 bytes. Requires `directory`. Stored as a
+     * secret. Default: none.
+     */
+    passphrase?: Input<string>;
+    /** Write backups to `directory` without encryption. They contain the cluster's private keys. Default false. */
+    unencrypted?: Input<boolean>;
+}
+
+/** Settings of the lock that prevents conflicting operations on a cluster. A change applies to later operations. */
+export interface LockArgs {
+    /** Take over another stack's expired lock instead of failing. Default false. */
+    adoptStale?: Input<boolean>;
+}
+
+/**
+ * Credentials and CA certificate of the registry that serves `k0s.ociArtifact`. Hosts are configured to trust this CA
+ * for the registry. A change applies to later operations.
+ */
+export interface RegistryArgs {
+    /** Registry user name. Requires `password`. Default: from MkeConfig, otherwise anonymous access. */
+    username?: Input<string>;
+    /** Registry password or token. Requires `username`. Stored as a secret. Default: from MkeConfig, otherwise none. */
+    password?: Input<string>;
+    /** CA certificate of the registry. Must be PEM. Default: from MkeConfig, otherwise the system trust store. */
+    caCertificate?: Input<string>;
+}
+
+/** MKE 4 settings, ignored if the cluster has no MkeConfig. A change applies to later operations. */
+export interface MkeArgs {
+    /**
+     * `ssh.keyPath` of the host's entry in MkeConfig: a path on the machine that runs mkectl. Default: copied from
+     * another entry, preferably of the same role.
+     */
+    keyPath?: Input<string>;
+    /**
+     * Restart MKE's workloads after a controller is added or removed, to spread them across all controllers. Default
+     * true.
+     */
+    redistributeWorkloads?: Input<boolean>;
+}
+
+/**
+ * Commands that run on the host in order, as root, with `sh`. They must be non-empty and idempotent: an interrupted
+ * hook runs again. Output is logged with known secrets redacted. Wrap a command that contains a secret in
+ * `pulumi.secret("…")`.
+ */
+export interface HookArgs {
+    /**
+     * Commands to run before the join. A failure aborts the join before the provider changes anything. Default: none.
+     */
+    beforeAdd?: Input<readonly Input<string>[]>;
+    /**
+     * Commands to run after the node has joined. After a failure, the next `pulumi up` runs them again. Default: none.
+     */
+    afterAdd?: Input<readonly Input<string>[]>;
+    /**
+     * Commands to run before the removal, as stored by the last `pulumi up`. A failure aborts the removal before the
+     * provider changes anything. Default: none.
+     */
+    beforeRemove?: Input<readonly Input<string>[]>;
+    /**
+     * Commands to run after the node has left the cluster and k0s was reset, as stored by the last `pulumi up`. After
+     * a failure, the next `pulumi up` runs them again. Default: none.
+     */
+    afterRemove?: Input<readonly Input<string>[]>;
+}
+
+/** A file to write on the host. Requires exactly one of `source` and `content`. */
+export interface FileArgs {
+    /**
+     * Path of a file to upload from the machine that runs Pulumi. Must be readable, and may be of any size. Cannot be
+     * combined with `content`.
+     */
+    source?: Input<string>;
+    /**
+     * SHA-256 of the source file, 64 hexadecimal digits. Requires `source`. Default: computed by reading the file once
+     * per run.
+     */
+    sha256?: Input<string>;
+    /** Content of the file. Stored as a secret. Cannot be combined with `source`. */
+    content?: Input<string>;
+    /** File permissions. Must be an octal string such as `"0644"`. Default `"0600"`. */
+    mode?: Input<string>;
+    /** Owner of the file: a user name on the host, or a UID. Default `root`. */
+    owner?: Input<string>;
+    /** Group of the file: a group name on the host, or a GID. Default `root`. */
+    group?: Input<string>;
+}
+
+/** Timeouts in seconds. A change applies to later operations. */
+export interface TimeoutArgs {
+    /** Seconds to wait for the host to accept an SSH connection. Default 300. */
+    connect?: Input<number>;
+    /** Seconds to wait for the cluster or node lock; 0 fails immediately if the lock is held. Default 600. */
+    lock?: Input<number>;
+    /** Seconds to wait for the k0s binary to be transferred to the host. Default 600. */
+    binary?: Input<number>;
+    /** Seconds to wait for a new controller to become a voting etcd member after its service starts. Default 300. */
+    etcdJoin?: Input<number>;
+    /** Seconds to wait for the Node to register and become Ready. Default 600. */
+    ready?: Input<number>;
+    /**
+     * Seconds to wait for the member to leave etcd, and then again for finalizers to release the deleted Node. Default
+     * 360.
+     */
+    leave?: Input<number>;
+    /** Seconds to wait for the Kubernetes API to respond after an etcd membership change. Default 600. */
+    api?: Input<number>;
+    /** Seconds to wait for the k0s service to stop. Default 120. */
+    stop?: Input<number>;
+    /** Seconds to wait for `k0s reset`. Default 300. */
+    reset?: Input<number>;
+    /** Seconds to wait for one backup. Default 600. */
+    backup?: Input<number>;
+    /** Seconds to wait for MKE's release to become Ready and its add-ons to scale. Default 900. */
+    addons?: Input<number>;
+    /** Seconds to wait for all commands of one hook. Default 300. */
+    hook?: Input<number>;
+    /** Seconds to wait for all `files` to be uploaded. Default 3600. */
+    files?: Input<number>;
+}
+
+/** Requirements that are checked before anything is installed. A change applies to later operations. */
+export interface PreflightArgs {
+    /** Require a Linux distribution that MKE 4 supports and k0s runs on. Default true. */
+    os?: Input<boolean>;
+    /** Minimum number of CPUs, or `false` to skip the check. Default 1. */
+    minCpus?: Input<number | false>;
+    /** Minimum memory in MiB, or `false` to skip the check. Default 900. */
+    minMemoryMiB?: Input<number | false>;
+    /** Minimum free space in MiB on the file system of `dataDir`, or `false` to skip the check. Default 1700. */
+    minDiskMiB?: Input<number | false>;
+    /**
+     * Require cgroup v2 when installing k0s 1.35 or later. `false` requires `--ignore-pre-flight-checks` in
+     * `installFlags`. Default true.
+     */
+    cgroupV2?: Input<boolean>;
+    /**
+     * Maximum difference in seconds between the clocks of the host and the API server, or `false` to skip the check.
+     * Default 30.
+     */
+    maxClockSkew?: Input<number | false>;
+    /**
+     * How many other workers may be NotReady when this node joins, or when this controller is removed: a count, or a percentage of the
+     * cluster's workers such as `"5%"`, rounded down. Does not apply to NotReady controllers. Default 0, as in mkectl.
+     */
+    maxNotReadyWorkers?: Input<number | string>;
+}
