@@ -1,9 +1,9 @@
 /** The oldest k0s that is installed on a new node (MKE 4.1). Existing nodes of older versions are still managed. */
 const OLDEST_MINOR = 32;
 
-export function minorOf(version: string): { readonly major: number; readonly minor: number } | undefined {
-    const parts = /^v?(\d+)\.(\d+)\./.exec(version);
-    return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]) };
+export function minorOf(version: string): Readonly<Record<"major" | "minor" | "patch", number>> | undefined {
+    const parts = /^v?(\d+)\.(\d+)\.(\d*)/.exec(version);
+    return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]), patch: Number(parts[3]) };
 }
 
 /** Whether the version precedes `1.<minor>`. False if it cannot be parsed. */

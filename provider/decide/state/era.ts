@@ -1,3 +1,5 @@
+import { minorOf } from "../../model/k0s-version";
+
 /**
  * How joins and leaves work, by k0s version (observed.md 11):
  * A – members join as voters, the leader removes them at once; B – the same, but the target is shut down before it is
@@ -14,10 +16,9 @@ const TURNS: Readonly<Record<number, { readonly b: number; readonly c: number }>
 
 /** `v1.36.3+k0s.2` → C. A version that cannot be read counts as the newest. */
 export function eraOf(k0sVersion: string): Era {
-    const match = /^v?1\.(?<minor>\d+)\.(?<patch>\d+)/.exec(k0sVersion);
-    if (!match?.groups) return "C";
-    const minor = Number(match.groups["minor"]);
-    const patch = Number(match.groups["patch"]);
+    const version = minorOf(k0sVersion);
+    if (version?.major !== 1) return "C";
+    const { minor, patch } = version;
     const turn = TURNS[minor];
     if (turn === undefined) return minor < 34 ? "A" : "C";
     if (patch >= turn.c) return "C";

@@ -1,5 +1,6 @@
 import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
+import { minorOf } from "../../model/k0s-version";
 import type { ControlPlaneAccess, Route } from "../../model/network";
 
 /** By minor version, the first k0s patch release that restarts kube-proxy when its configuration changes. */
@@ -37,6 +38,6 @@ function isBalanced({ host, nodeLocal }: Route, { helper, members, controlNodes 
 }
 
 function restartsKubeProxy(k0sVersion: string): boolean {
-    const [, minor = 0, patch = 0] = /^v?1\.(\d+)\.(\d+)/.exec(k0sVersion)?.map(Number) ?? [];
+    const { minor = 0, patch = 0 } = minorOf(k0sVersion) ?? {};
     return minor >= 36 || patch >= (RESTARTS_KUBE_PROXY[minor] ?? Infinity);
 }
