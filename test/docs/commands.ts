@@ -50,7 +50,10 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npm run test:fast", ci("one npm run test:fast")],
         ["npm test", ci("tests npm test")],
         ["npm run test:long", ci("tests npm run test:long")],
-        ["npx mocha dist/test/lock/lock.test.js", ci("npx mocha dist/test/lock/lock.test.js")],
+        [
+            "npx --no-install mocha dist/test/lock/lock.test.js",
+            ci("npx --no-install mocha dist/test/lock/lock.test.js"),
+        ],
         ["npm run -s matrix", ci("npm run -s matrix")],
         ["npm run bench", ci("npm run bench")],
         ["npm run test:package", ci("npm run test:package")],
