@@ -3,7 +3,7 @@ import { inspect } from "../provider/inspect/inspection";
 import { meantBy } from "../provider/inspect/meant";
 import { type Topic, TOPICS } from "../provider/model/topics";
 import type { Command } from "./program";
-import { filledIn, sectionOn } from "./runbook";
+import { filledIn, standaloneSection } from "./runbook";
 import { FILE, FILE_OPTIONS, type FileFlags, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";
 
@@ -30,7 +30,7 @@ export const explain: Command = (program, terminal, does) =>
         ({ topic, file, node, timeout, ...flags }) => {
             const say = async (): Promise<ExitCode> => {
                 if (topic === undefined) terminal.stdout.write(`${TOPICS.join("\n")}\n`);
-                else if (file === undefined) terminal.stdout.write(sectionOn(topic));
+                else if (file === undefined) terminal.stdout.write(standaloneSection(topic));
                 else return explainHere(terminal, { topic, file, node, timeout, ...flags });
                 return EXIT.fine;
             };
@@ -56,6 +56,6 @@ async function explainHere(terminal: Terminal, { topic, file, node, timeout, ...
     }
     const errors = found.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));
-    terminal.stdout.write(filledIn(sectionOn(topic), meant));
+    terminal.stdout.write(filledIn(standaloneSection(topic), meant));
     return errors.length === 0 ? EXIT.fine : EXIT.failed;
 }

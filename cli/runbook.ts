@@ -16,6 +16,24 @@ export function sectionOn(topic: string): string {
     return section;
 }
 
+/** The warning about resets, and the definition of `reset_k0s`. */
+function resetInstructions(): string {
+    return sectionOn("Before anything else").split("### Resetting a host\n\n")[1] ?? "";
+}
+
+/** Shell text that defines `reset_k0s`. */
+export function resetFunction(): string {
+    return /```sh\n([^]*?)```/.exec(resetInstructions())?.[1] ?? "";
+}
+
+/** The section for a reader who does not see the runbook's introduction. */
+export function standaloneSection(topic: string): string {
+    const section = sectionOn(topic);
+    return /^reset_k0s\b/m.test(section)
+        ? section.replace("**Repair.**", (repair) => resetInstructions() + repair)
+        : section;
+}
+
 /** What stands in the runbook's commands for something of a cluster, and what is said of it where nobody knows what it is. */
 const EXAMPLES = {
     "10.0.0.1 10.0.0.2 10.0.0.3": "ADDRESSES",

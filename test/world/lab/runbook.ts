@@ -1,5 +1,5 @@
 import { defined } from "../../../provider/basics/defined";
-import { examplesFor, inPlaceOfExamples, sectionOn } from "../../../cli/runbook";
+import { examplesFor, inPlaceOfExamples, resetFunction, sectionOn } from "../../../cli/runbook";
 import { type Machine, on } from "./machines";
 
 export interface Question {
@@ -15,7 +15,7 @@ export async function followRunbook(topic: string, block: number, question: Ques
     const { node, helper, memberId } = question;
     const values = examplesFor({ ...defined({ memberId }), name: node.name, address: node.address });
     for (const { where, script } of stepsOf(topic, block)) {
-        await on(where === "host" ? node : helper, `set -e\n${inPlaceOfExamples(script, values)}`);
+        await on(where === "host" ? node : helper, `set -e\n${resetFunction()}${inPlaceOfExamples(script, values)}`);
     }
 }
 

@@ -75,7 +75,7 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
             host.startService();
         },
     ],
-    [/^k0s reset$/, (_sim, host) => resetHost(host, dataDirOf(host), `${dataDirOf(host)}/kubelet`)],
+    [/^(?:k0s reset|reset_k0s)$/, (_sim, host) => resetHost(host, dataDirOf(host), `${dataDirOf(host)}/kubelet`)],
     [/^rm (?:-rf )?(.+)$/, (_sim, { files }, paths) => paths.split(" ").forEach((path) => files.removeTree(path))],
     [/^k0s etcd leave --peer-address (\S+)$/, (sim, _host, address) => removeMember({ address }, sim)],
     [
