@@ -107,6 +107,25 @@ describe("taking back an interrupted join", () => {
         assert.deepEqual(touching(node), [...STOP, "etcd removeMember f03", ...RESET]);
     });
 
+    it("changes nothing if the reset could not preserve files", async () => {
+        const checkReset = () => Promise.resolve({ unpreservable: "no space left" });
+        const node = scene({ hostFacts: controllerHost("c3"), target: { checkReset } });
+        await assert.rejects(undoJoin(node.operation, { member: unstarted, resetHost: true }), {
+            topic: "directories",
+        });
+        assert.deepEqual(touching(node), []);
+    });
+
+    it("stops before cleaning up if a volume stays mounted", async () => {
+        const reset = () => Promise.resolve({ mounted: ["/data/k0s/volume"] });
+        const node = scene({ hostFacts: controllerHost("c3"), target: { reset } });
+        await assert.rejects(undoJoin(node.operation, { resetHost: true }), {
+            topic: "directories",
+            message: /cannot unmount \/data\/k0s\/volume/,
+        });
+        assert.deepEqual(touching(node), [...STOP, "c3 reset /var/lib/k0s"]);
+    });
+
     it("removes the member alone where the host has nothing", async () => {
         const node = world();
         await undoJoin(node.operation, { member: unstarted, resetHost: false });
