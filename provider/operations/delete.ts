@@ -11,7 +11,8 @@ import { skippedHooks } from "../stages/hooks";
 import { newProgress } from "../stages/operation";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { removedAfterEnd, resetAlone } from "./after-end";
-import { attempt, type Nothing, type Work } from "./attempt";
+import type { Nothing, Work } from "./attempt";
+import { removeAfterDeadSiblings } from "./dead-siblings";
 import { type EndOfCluster, knowledgeOf, decideDelete, isLastController } from "./decide";
 import type { Situation } from "./look";
 import type { Node, Session } from "./session";
@@ -49,7 +50,7 @@ async function removeNode(node: Node, outs: NodeOutputs, itself: Removal): Promi
         return work.decide(session, seen);
     };
     try {
-        await attempt(node, { ...work, decide });
+        await removeAfterDeadSiblings(node, outs, { ...work, decide });
     } catch (error) {
         if (!cluster.wasReached && error instanceof ConnectionError && error.retryable)
             throw withStateDeleteAdvice(error, outs);

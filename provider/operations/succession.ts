@@ -18,6 +18,7 @@ import { kindOf, type NodeInputs } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
 import { checkBeforeJoin } from "../pipelines/before-join";
 import { namedUnreachable } from "../run/permissions";
+import type { Component } from "../run/program";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { inputsOf } from "../state/outputs";
 import { type Added, type Addition, addition, controllers } from "./add-node";
@@ -109,10 +110,13 @@ function decide(adding: Addition, session: Session, seen: Seen, tried: readonly 
     return more === undefined ? plan : { ...plan, advice: `${plan.advice ?? ""} ${more}`.trim() };
 }
 
-function successionOf({ run, inputs, cluster }: Session, { situation: { host }, held, record }: Seen): Succession {
+export function successionOf(
+    { run, inputs, cluster }: Session,
+    { situation: { host }, held, record }: Seen,
+    component: Component | undefined = run.program.componentOf(inputs.owner),
+): Succession {
     const { program } = run;
     const { owner } = inputs;
-    const component = program.componentOf(owner);
     const replaced = program.replacementsBeside(inputs, cluster.helperFacts.clusterId);
     return {
         kind: kindOf(inputs.role),
@@ -186,7 +190,7 @@ async function followsDeadNode(
 }
 
 /** The predecessor's stored inputs if the engine has shown them, otherwise the successor's. */
-function removalInputs({ run, inputs }: Session, { cluster }: Situation, dead: DepartingNode): NodeInputs {
+export function removalInputs({ run, inputs }: Session, { cluster }: Situation, dead: DepartingNode): NodeInputs {
     const stored = run.program
         .replacementsBeside(inputs, cluster.helper.clusterId)
         .find(({ old }) => old === dead)?.old;

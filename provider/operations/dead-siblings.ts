@@ -1,0 +1,70 @@
+import { adviceOnDeadControllers, blocksJoin, guardOf, predecessorsOf } from "../decide/plans/predecessors";
+import { isRefusal } from "../decide/plans/refusal";
+import { tracesOf } from "../decide/state/dead";
+import type { DepartingNode } from "../model/intent";
+import type { NodeOutputs } from "../state/outputs";
+import { attempt, Rest, type Work } from "./attempt";
+import { removeDead } from "./remove-dead";
+import type { Node } from "./session";
+import type { Passing } from "./settled";
+import { removalInputs, successionOf } from "./succession";
+
+interface DeadFirst {
+    readonly kind: "dead-first";
+    readonly dead: readonly DepartingNode[];
+    readonly lookAgain: false;
+}
+
+/**
+ * Runs a removal. A healthy controller that its component dropped first removes the dead ones dropped with it (safety.md 25): they block
+ * it, and the engine does not start their deletes while it depends on them. `tried`: hosts whose removal has already been attempted.
+ */
+export function removeAfterDeadSiblings<P extends Passing & { readonly kind: string }>(
+    node: Node,
+    outs: NodeOutputs,
+    work: Work<P, void>,
+    tried: readonly string[] = [],
+): Promise<void> {
+    const component = node.run.program.droppedBy(outs);
+    if (component === undefined || outs.role === "worker") return attempt(node, work);
+    return attempt<P | DeadFirst, void>(node, {
+        ...(work as Omit<typeof work, "prepare" | "moves">),
+        decide: (session, seen) => {
+            const plan = work.decide(session, seen);
+            const { cluster } = seen.situation;
+            if (tracesOf(outs, cluster).member?.health !== "healthy") return plan;
+            if (isRefusal(plan) ? plan.topic !== "quorum" || plan.stands === true : plan.kind === "nothing")
+                return plan;
+
+            const succession = { ...successionOf(session, seen, component), lifecycle: outs.lifecycle ?? {} };
+            const removable = predecessorsOf(succession, cluster)
+                .flatMap((one) => (one.isPermitted && guardOf(one.node) === undefined ? [one.node] : []))
+                .filter((one) => blocksJoin(one, outs.nodeName, cluster, succession.records));
+            const dead = removable.filter(({ host }) => !tried.includes(host));
+            if (dead.length > 0) return { kind: "dead-first", dead, lookAgain: false };
+            if (!isRefusal(plan)) return plan;
+
+            const [alive] = removable;
+            const more =
+                alive === undefined
+                    ? adviceOnDeadControllers(succession, cluster)
+                    : `${alive.host} responds to SSH; to have it removed as dead, power it off.`;
+            return { ...plan, advice: `${plan.advice ?? ""} ${more ?? ""}`.trim() };
+        },
+        act: async ({ situation, plan }, way) => {
+            if (!isDeadFirst(plan)) return work.act({ situation, plan }, way);
+            const { session } = way;
+            return new Rest(async () => {
+                for (const dead of plan.dead) {
+                    session.log.line(`${dead.host} appears to be dead and must leave first`, "quiet");
+                    await removeDead(session, dead, removalInputs(session, situation, dead));
+                }
+                await removeAfterDeadSiblings(node, outs, work, [...tried, ...plan.dead.map(({ host }) => host)]);
+            });
+        },
+    });
+}
+
+function isDeadFirst(plan: { readonly kind: string }): plan is DeadFirst {
+    return plan.kind === "dead-first";
+}
