@@ -118,10 +118,11 @@ const REPLACED =
 /** What all beginners meet who describe a cluster of blank machines. */
 function firstControllerAdvice(): string {
     return (
+        "If there is a cluster, name a running controller of it. To replace every host of an MkeControlPlane, list the old and the new " +
+        "controllers in `cluster.controllers` for one run. The rest applies only to a new cluster. " +
         "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again, " +
         `which adopts it if it is also declared as a resource (${documentPath("guides/first-controller.md")}). ` +
-        "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl. " +
-        "If there is a cluster, name a running controller of it."
+        "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl."
     );
 }
 

@@ -31,14 +31,15 @@ export async function requireRoomForAll(
         what: `there would be ${peak} controllers, more than cluster.maxControllers (${maxControllers})`,
         advice:
             "Nothing was changed. All new controllers join before the first old one leaves: " +
-            `set \`cluster.maxControllers\` to ${peak}, or change fewer hosts at a time.`,
+            `set \`cluster.maxControllers\` to ${peak}, or change fewer hosts in the program at a time. ` +
+            "A `--target` that includes the first host of an MkeControlPlane counts all its new hosts.",
         topic: "quorum",
     });
 }
 
 function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] {
     const component = program.componentOf(inputs.owner);
-    if (component !== undefined) return component.joinsFirst ? component.hosts.flatMap(({ host }) => host ?? []) : [];
+    if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
     const replacements = program.replacementsBeside(inputs, cluster.helperFacts.clusterId);
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
 }

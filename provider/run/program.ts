@@ -109,6 +109,15 @@ export class Program {
         return this.components.get(this.lifecycleOf(owner).component ?? "");
     }
 
+    /**
+     * The hosts of a control plane that this run is expected to reach. All children wait for the first, so if that one was not checked,
+     * the run is targeted and only checked children count. Otherwise a targeted run looks like a full one.
+     */
+    hostsInRun({ prefix, hosts }: Component): string[] {
+        const checked = hosts.filter(({ key }) => this.resources.has(prefix + key));
+        return (checked[0] === hosts[0] ? hosts : checked).flatMap(({ host }) => host ?? []);
+    }
+
     /** The component whose host list no longer has this stored node. */
     droppedBy(node: NodeOutputs): Component | undefined {
         const [parent, ...others] = [...this.components.values()].filter(({ prefix }) => this.isChild(node, prefix));

@@ -24,6 +24,7 @@ import {
     wasThereBefore,
 } from "./plan-common";
 import type { AddPlan, RestOfJoin, AddSituation, Undo } from "./plan-types";
+import { manualLeaveAdvice } from "./leave-advice";
 import { END_JOIN, mayAdd } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { hasK0sData, isOfAnotherCluster, isVeryNodeOf, nodeOf, unitOf } from "../state/scenario";
@@ -233,7 +234,8 @@ function refuseQuorum(situation: AddSituation, { steps, undo }: Course): Refusal
     }
     const permission = mayAdd(additionTo(members, inputs.maxControllers));
     if (permission.ok) return undefined;
-    const { advice } = permission;
+    const manual = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
+    const advice = [permission.advice, ...manual].join(" ");
     const refusal = { ...refuse(permission.why, members.map(describeHealth), "quorum"), advice };
     return permission.isLimit ? { ...refusal, stands: true } : refusal;
 }

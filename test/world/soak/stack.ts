@@ -31,6 +31,8 @@ export interface UpOptions {
     readonly dependencies?: ReadonlyMap<string, readonly string[]>;
     /** As `--continue-on-error`: a failure skips only the steps that depend on it. */
     readonly continueOnError?: boolean;
+    /** As `--target`: the provider receives no call for other resources. */
+    readonly targets?: readonly string[];
     readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -48,6 +50,10 @@ class Command {
     ) {
         this.process = new ProviderProcess(edits, options.env);
         this.end = new Promise((resolve) => (this.stop = resolve));
+    }
+
+    isTargeted(name: string): boolean {
+        return this.options.targets?.includes(name) ?? true;
     }
 
     /** After a failure the engine lets running steps finish and starts no new ones. */
@@ -76,6 +82,7 @@ export class Stack {
         return this.run(async (command) => {
             const steps = new Map<string, Promise<boolean>>();
             for (const [name, args] of program) {
+                if (!command.isTargeted(name)) continue;
                 const dependsOn = options.dependencies?.get(name) ?? [];
                 const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(
                     (results) =>
@@ -178,7 +185,9 @@ export class Stack {
         while (!command.isAborted) {
             const left = this.resources().filter(([name, kept]) => !program.has(name) || this.replaced.has(kept));
             const needed = new Set(left.flatMap(([, { dependsOn }]) => dependsOn));
-            const batch = left.filter(([name, kept]) => !needed.has(name) && !attempted.has(kept));
+            const batch = left.filter(
+                ([name, kept]) => command.isTargeted(name) && !needed.has(name) && !attempted.has(kept),
+            );
             if (batch.length === 0) return;
             for (const [, kept] of batch) attempted.add(kept);
             await Promise.all(batch.map(([name, kept]) => this.remove(command, name, kept)));
