@@ -89,6 +89,13 @@ for (const script of ["reset", "clean-up"] as const) {
             });
         }
 
+        it("leaves the host's own mounts alone when a pod has a shared recursive bind mount of them", () => {
+            const prepare = `mkdir /srv/tree; mount -t tmpfs tmpfs /srv/tree; mount --make-shared /srv/tree
+                mkdir /srv/tree/disk; mount --bind /srv/volume /srv/tree/disk; mount --rbind /srv/tree "$V"`;
+            const { report, seen } = run(script, { prepare, check: "ls /srv/tree/disk" });
+            assert.deepEqual([report, seen], [{}, ["file"]]);
+        });
+
         it("detaches a hung mount", function () {
             // A FUSE mount without a server blocks every access, like NFS with a dead server.
             const hang = 'exec 9<>/dev/fuse; mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 hung "$V"';

@@ -42,6 +42,8 @@ outermost() {
 detach() {
     unmounts=''
     while IFS= read -r mount; do
+        # Unmounting a shared recursive bind mount would propagate to the host's own mounts below its source.
+        case $1 in *"$mount"/*) limited 5 mount --make-rslave "$(from_kernel "$mount")" >/dev/null 2>&1 || true ;; esac
         mount=$(from_kernel "$mount")
         { limited 10 umount -l -c -i "$mount" || limited 10 umount -l "$mount"; } >/dev/null 2>&1 &
         unmounts="$unmounts $!"
