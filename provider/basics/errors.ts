@@ -49,8 +49,8 @@ export abstract class MkeError extends Error {
             advice: advice === undefined ? sentence : `${advice} ${sentence}`,
         };
         const copy = new Error(describe(details), { cause: details.cause });
-        Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object);
-        return Object.assign(copy, this, { details });
+        Object.assign(copy, this, { details });
+        return Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object) as this;
     }
 }
 

@@ -29,7 +29,7 @@ export async function removeDead(successor: Session, dead: DepartingNode, inputs
     const state = { ...identity, ...defined({ token }), clusterId, caFingerprint };
     const node: Node = { inputs, run, state, progress: newProgress() };
     await whileMoving(state, () =>
-        attempt<RemovePlan, void>(node, {
+        attempt<RemovePlan, unknown>(node, {
             remembered: { ...state, leaves: true },
             decide: (session, seen) => decide(session, seen, dead),
             act: async (decided, way) => {

@@ -58,7 +58,9 @@ export function step<On, Args extends readonly unknown[]>(run: Step<On, Args>, .
     const valueOf = (one: unknown): unknown => (one instanceof Result ? one.value : one);
     const args = (): Args => given.map(valueOf) as unknown as Args;
     return action(
-        async (operation: On) => void (await run(operation, ...args())),
+        async (operation: On) => {
+            await run(operation, ...args());
+        },
         (operation) => run.titles?.(operation, ...args()) ?? [],
     );
 }

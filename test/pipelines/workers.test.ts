@@ -65,7 +65,9 @@ describe("adding a worker", () => {
 
     it("only looks at etcd", async () => {
         const world = workerScene({ joins: true });
-        await addWorker(world.operation);
+        // Recent facts would be reused without any request.
+        const { clusterFacts } = world.operation;
+        await addWorker({ ...world.operation, clusterFacts: { ...clusterFacts, now: clusterFacts.now - 60_000 } });
         assert.deepEqual([...new Set(only(world.calls, "etcd"))].sort(), [
             "etcd alarms",
             "etcd members",

@@ -1,4 +1,4 @@
-import { Deadline } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Upgrade } from "../../decide/plans/plan-upgrade";
 import { copyFromHelper, putBinary } from "../files/stage-binary";

@@ -3,7 +3,7 @@ import type { Host, HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
 import { DROP_INS } from "../../adapters/k0s/containerd-config";
 import { argumentsIn, unitPath } from "../../adapters/k0s/unit-file";
-import { Deadline } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
 import type { Upgrade } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";

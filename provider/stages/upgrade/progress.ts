@@ -1,4 +1,4 @@
-import { Deadline, waitFor } from "../../basics/deadline";
+import { type Deadline, waitFor } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import type { Upgrade } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";

@@ -38,7 +38,9 @@ async function killEverywhere(stride: number, between: (site: Site) => unknown):
             assert.deepEqual(existing(site, ["/opt/after"]), ["/opt/after"]);
             return true;
         });
-        if (!wasKilled) return assert.ok(at > 20, `a bootstrap made fewer than ${at} changes`);
+        if (wasKilled) continue;
+        assert.ok(at > 20, `a bootstrap made fewer than ${at} changes`);
+        return;
     }
 }
 
