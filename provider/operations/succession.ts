@@ -123,7 +123,13 @@ export function successionOf(
         owner,
         lifecycle: program.lifecycleOf(owner),
         isPermitted: permits(inputs),
-        ...defined({ component: component && { ...component, isPermitted: permits(component.settings) } }),
+        ...defined({
+            component: component && {
+                ...component,
+                isPermitted: permits(component.settings),
+                hostsInRun: program.hostsInRun(component),
+            },
+        }),
         replaced: replaced.map(({ old }) => ({
             node: old,
             isPermitted: permits(run.removalInputs(old, inputsOf(old))),

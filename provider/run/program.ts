@@ -121,8 +121,14 @@ export class Program {
     /** The component whose host list no longer has this stored node. */
     droppedBy(node: NodeOutputs): Component | undefined {
         const [parent, ...others] = [...this.components.values()].filter(({ prefix }) => this.isChild(node, prefix));
-        if (parent === undefined || others.length > 0) return undefined;
+        if (parent === undefined || others.length > 0 || this.isAmbiguous(node, parent)) return undefined;
         return parent.hosts.some(({ key }) => parent.prefix + key === node.owner) ? undefined : parent;
+    }
+
+    /** Without a recorded component, `worker-gpu-a` fits the pools `worker` and `worker-gpu`, unless its key is its address. */
+    private isAmbiguous({ role, owner, host, lifecycle }: NodeOutputs, { prefix }: Component): boolean {
+        if (role !== "worker" || lifecycle?.component !== undefined || owner === prefix + host) return false;
+        return [...this.components.keys()].some((other) => other !== prefix && owner.startsWith(other));
     }
 
     /** In state without a recorded component, the cluster settles an ambiguous name: it has one control plane. */

@@ -25,6 +25,8 @@ export interface Succession {
     readonly component?: {
         readonly prefix: string;
         readonly hosts: readonly ListedHost[];
+        /** Of a control plane: the listed addresses that are not known to be untargeted. Default: all. */
+        readonly hostsInRun?: readonly string[];
         readonly isPermitted: boolean;
     };
     /** Stored nodes that the engine replaces in this run. */
@@ -80,7 +82,9 @@ function isDropped(node: RecordedNode, { kind, component }: Succession): boolean
     // An address that is not known may be this very controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
     const listed = component.hosts.find((one) => one.key === key);
-    return listed === undefined || (node.isProgramHost && listed.hasOverrides !== true);
+    if (listed === undefined) return true;
+    const isInRun = component.hostsInRun?.some((host) => host === listed.host) ?? true;
+    return node.isProgramHost && listed.hasOverrides !== true && isInRun;
 }
 
 function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {

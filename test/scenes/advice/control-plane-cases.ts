@@ -92,6 +92,20 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         },
     },
     {
+        title: "keeps an untargeted dead sibling whose address changed",
+        controllers: 3,
+        async play(site) {
+            const [a, b] = [site.address("c1"), site.address("c2")];
+            await site.up({ ...PERMITTED, hosts: { a, b, c: site.address("c3") } });
+            site.sim.find("c3").powerOff();
+            await site.wait();
+            const args = { ...PERMITTED, hosts: { a, b, c: site.address("c4"), d: site.address("c5") } };
+            await site.refused(args, /PULUMI_MKE_REMOVE_UNREACHABLE=/, { targets: ["plane-d"] });
+            assert.equal(site.sim.members().length, 3);
+            await site.converge(args, ["c1", "c2", "c4", "c5"]);
+        },
+    },
+    {
         title: "advises on replacing every address of a list",
         controllers: 2,
         async play(site) {
