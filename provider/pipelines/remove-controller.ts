@@ -27,6 +27,7 @@ import type { Operation } from "../stages/operation";
 import { beforeRemoval, deregister, resetMachine, type WorkerRemoval } from "./remove-worker";
 import { concurrently, on, pipeline, step } from "./pipeline";
 import { drain } from "./drain";
+import { releaseUpgradeRecord } from "../stages/upgrade/progress";
 
 /** What of a controller is left to remove: decided by the matrix, found in the facts. */
 export interface ControllerRemoval
@@ -79,6 +80,7 @@ const leaveAndReset = pipeline(
             ],
             steps.order === "leave-first" && step(waitUntilMarked, removal),
             proveLock,
+            clusterFacts.upgrade && step(releaseUpgradeRecord, member),
             // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
             concurrently(
                 !isObjectFirst(removal) && step(deleteObject, removal),

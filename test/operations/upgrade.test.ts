@@ -6,7 +6,7 @@ import { Run } from "../../provider/run/run";
 import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, stagesOf, World } from "../world/support/interruption";
-import { isRestart, NEXT_PATCH, runningVersion, upgradeTo } from "../world/support/upgrade";
+import { isRestart, NEXT_PATCH, runningVersion, upgradeTo, upgradeLeftovers } from "../world/support/upgrade";
 import { versionOfProgram } from "../world/sim/model/k0s-program";
 
 const PENDING = [`upgrade pending: k0s ${K0S_VERSION} to ${NEXT_PATCH}`];
@@ -77,6 +77,15 @@ describe("upgrading a node", function () {
         assert.deepEqual(outs["drift"], ["an upgrade of k0s did not complete"]);
         await world.update("c1", made.id, outs);
         assert.equal(versionOfProgram(c1.files.read("/usr/local/bin/k0s")), K0S_VERSION);
-        assert.deepEqual(c1.files.list("/usr/local/bin"), ["k0s"]);
+        assert.deepEqual(upgradeLeftovers(world.sim), []);
+    });
+
+    it("deletes the cluster's record when the last old controller is removed instead of upgraded", async () => {
+        world = await World.start(["c2"]);
+        const [c1, c2] = [await world.create("c1"), await world.create("c2")];
+        await world.update("c1", c1.id, c1.outs, upgradeTo(world.sim, NEXT_PATCH));
+        assert.deepEqual(upgradeLeftovers(world.sim), ["pulumi-mke/upgrade"]);
+        await World.kindOf("c2").delete(c2.id, c2.outs);
+        assert.deepEqual([world.sim.memberNames(), upgradeLeftovers(world.sim)], [["c1"], []]);
     });
 });

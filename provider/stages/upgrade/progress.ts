@@ -5,13 +5,14 @@ import { controllerVersions, versionOfMember } from "../../decide/state/controll
 import { compareVersions, isBeforeMinor, minorOf } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
 import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
-import { type HostOperation, runsWorkloads } from "../operation";
+import { type HostOperation, runsWorkloads, type Operation } from "../operation";
 import { markHost, recordOf } from "../record-operation";
 import { ownMember } from "../service/reinstall-service";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
 import { markerOf } from "../../decide/state/identity";
+import type { Member } from "../../model/cluster";
 
 const VERIFYING = "verifying the version";
 
@@ -73,14 +74,14 @@ async function outdatedPart(
     return status.version === to ? undefined : `k0s ${status.version} is running`;
 }
 
-/** Lifts only the cordon that pulumi-mke set. The cluster record is deleted once all controllers run its newest version. */
+/** Lifts only the cordon that pulumi-mke set. */
 export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const {
             cluster: { kube },
-            clusterFacts: { members },
+
             held,
             nodeName,
         } = operation;
@@ -91,9 +92,20 @@ export const completeUpgrade = stage(
         if (node?.annotations[CORDON_ANNOTATION] !== undefined)
             await kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
         if (node !== undefined) await kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: null });
-        const record = upgradeRecordIn(await kube.clusterAnnotations());
-        if (record === undefined) return;
-        const [oldest] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
-        if (oldest === record.versions.at(-1)) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
+        await releaseUpgradeRecord(operation);
     },
 );
+
+/** Deletes the cluster's record once the controllers, without the one that was just `removed`, run one version. */
+export async function releaseUpgradeRecord(
+    { cluster: { kube }, clusterFacts, kind }: Operation,
+    removed?: Member,
+): Promise<void> {
+    const record = upgradeRecordIn(await kube.clusterAnnotations());
+    if (record === undefined) return;
+    const members = clusterFacts.members.filter(({ id }) => id !== removed?.id);
+    const [version, ...others] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
+    // A worker does not hold the control plane's lock, so the first controller may be about to restart.
+    const mayBeStarting = kind === "worker" && version !== record.versions.at(-1);
+    if (others.length === 0 && !mayBeStarting) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
+}
