@@ -31,7 +31,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
     const inputs = paths(({ use }) => use !== "output");
     return {
         disposable: [...created, ...inputs, ...logs.map((log) => posix.dirname(log))].filter(
-            (path) => !logs.includes(path),
+            (path) => !logs.includes(path) && !path.endsWith(".log"),
         ),
         // audit.log is rotated to audit-<time>.log.
         logs: logs.map((log) => log.slice(0, log.length - posix.extname(log).length)),

@@ -152,6 +152,7 @@ async function judge(
     if (sides === undefined) return undefined;
     if (use === "output") {
         judgeOutput(path, seen, found);
+        planEmptyLog(survey, path, sides);
         return undefined;
     }
     const { helper, target } = sides;
@@ -218,6 +219,15 @@ function judgeOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: 
         const isOrphan = target.kind !== "absent" && IS_NUMBER.test(target.user) && !IS_NUMBER.test(helper.user);
         if (isOrphan) found.orphans.push({ ...helper, mode: target.mode });
     }
+}
+
+/** Only root can create files in the data directory, and an API server that cannot open its audit log does not start. */
+function planEmptyLog({ operation, found }: Survey, path: string, { helper, target }: BothSides): void {
+    if (directoryOf(path) !== operation.inputs.dataDir || helper.kind !== "file") return;
+    const isMissing = target.kind === "absent";
+    if (!isMissing && !isOurs(operation, path)) return;
+    const { mode, user, group } = helper;
+    found.copy.push({ path, mode, user, group, content: isMissing ? Buffer.alloc(0) : undefined });
 }
 
 /** The argument's name does not tell, a directory of its own is there and the file is not: the program will make it. */

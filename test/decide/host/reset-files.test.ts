@@ -35,3 +35,11 @@ describe("classifying files for a reset", () => {
         assert.equal(flagValue(["--config=/a", "-c", "/b", "--configs=/c"], "--config", "-c"), "/b");
     });
 });
+
+describe("a log that a join created", () => {
+    it("is not disposable, even if the configuration cannot be read", () => {
+        const created = ["/var/lib/k0s/audit.log", "/var/lib/k0s/oidc.yaml"];
+        const { disposable } = classifyFiles({ args: [], references: undefined, created, isLastController: false });
+        assert.deepEqual(disposable, ["/var/lib/k0s/oidc.yaml"]);
+    });
+});

@@ -230,3 +230,14 @@ describe("the files a joining controller needs", () => {
         );
     });
 });
+
+describe("an audit log directly in the data directory", () => {
+    it("is created empty for the API server, which cannot create files there", async () => {
+        const path = "/var/lib/k0s/mke4_audit.log";
+        const given = scene({ config: withArgs({ "audit-log-path": path }) });
+        const owner = { mode: 0o600, user: "kube-apiserver", group: "root" };
+        given.helperFiles.set(path, "another controller's events");
+        given.helperMaterial.owners.set(path, owner);
+        assert.deepEqual((await plan(given)).files, [{ path, ...owner, content: Buffer.alloc(0) }]);
+    });
+});
