@@ -8,6 +8,7 @@ import { scene } from "../world/support/fake-operation";
 import { FOUND, stored } from "../world/support/node-bags";
 
 const common = {
+    directories: undefined,
     ...{ drift: [], token: TOKEN, installedBinary: false, clusterId: CLUSTER_ID, caFingerprint: CA },
     origin: undefined,
 };

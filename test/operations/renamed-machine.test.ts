@@ -30,7 +30,7 @@ describe("a machine that was renamed", function () {
         assert.match(String(outs["state"]), /^the machine was renamed to gitea-7, but its Node is w1/);
         await assert.rejects(world.update("w1", made.id, outs), (error: Error) => {
             assert.ok(error instanceof RefusedError);
-            assert.match(error.message, /called gitea-7 now[^]*`hostnamectl set-hostname w1`[^]*#renamed-machine/);
+            assert.match(error.message, /renamed to gitea-7[^]*`hostnamectl set-hostname w1`[^]*#renamed-machine/);
             return true;
         });
         // The way out.

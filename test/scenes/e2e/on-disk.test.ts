@@ -59,7 +59,7 @@ describeEngine("a program without the language host", (start) => {
 });
 
 describeEngine("a project on disk (where pulumi-language-nodejs is beside the CLI)", (start) => {
-    it("is checked by the compiler, previewed with reasons, carried out and destroyed, and shows no key", async function () {
+    it("is checked by the compiler, previewed with reasons, carried out and destroyed, and shows no key @long", async function () {
         skipWithout(this, "pulumi-language-nodejs");
         const { sim, engine } = await start(["w1"]);
         const said: string[] = [];

@@ -108,7 +108,7 @@ if (pulumi === undefined) {
                 });
 
                 if (troubled === 0) continue;
-                it(`is brought to ready by the next up (${name})${release === newest ? "" : " @long"}`, async () => {
+                it(`is brought to ready by the next up (${name}) @long`, async () => {
                     const { sim, engine, program } = await setUp(name);
                     assert.equal((await engine.up(program)).changes["update"], troubled);
                     for (const resource of Object.keys(scene.status)) {

@@ -93,7 +93,7 @@ export const PLANTED: readonly Planted[] = [
         what: "controllers of other clusters count as this one's",
         edits: [
             does("cluster/agreement", "identityOf", 'return "";'),
-            does("cluster/helper", "pinMismatch", "return undefined;"),
+            does("cluster/agreement", "pinMismatch", "return undefined;"),
         ],
         in: { ...SMALL, faults: /cluster of its own/, kills: false },
     },
