@@ -37,9 +37,15 @@ describeKills("a `pulumi up` that creates, its CLI killed", (start) => {
         const { sim, engine, program } = scene;
         const nodes = program(["c2", "c3"], ["w1"]);
         await killed(scene, "cli", aControllerIsInstalled, () => engine.up(nodes));
-        // One of the two waited for the lock of the other.
-        const queued = ["c2", "c3"].filter((name) => writesOn(sim, name).length === 0);
+        // One of the two waited for the lock of the other. It only received the binary, which was removed again.
+        const queued = ["c2", "c3"].filter((name) =>
+            writesOn(sim, name).every((write) => /upload|remove-files/.test(write)),
+        );
         assert.equal(queued.length, 1);
+        assert.deepEqual(
+            queued.flatMap((name) => sim.find(name).files.inventory()).filter((path) => /k0s|pulumi-mke/.test(path)),
+            [],
+        );
         assertUnlocked(sim);
         await assert.rejects(engine.up(nodes), /pulumi cancel/);
         await engine.cancel();

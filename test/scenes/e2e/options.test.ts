@@ -121,7 +121,8 @@ describeEngine("a protected node", (start) => {
         assert.deepEqual(writesIn(sim, began), []);
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
         await engine.up(program(false));
-        assert.deepEqual(writesIn(sim, began), []);
+        // An update records a controller's `protect` in the cluster, and rewrites its marker.
+        assert.deepEqual(writesIn(sim, began), ["c2: write-file"]);
         await engine.destroy();
         for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.find(name)), []);
     });
