@@ -247,7 +247,11 @@ function toPlan(situation: AddSituation, seen: Look, { steps, undo, resumes }: C
         scenario: seen.scenario.scenario,
         verdict: seen.verdict,
         ownership: ownershipOf(situation),
-        notes: resumes === undefined ? [] : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
+        // Only a bootstrap records no members. It always ends as a resumed join, without any interruption.
+        notes:
+            resumes === undefined || resumes.baseline.length === 0
+                ? []
+                : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
         // What is to be taken back goes on only where k0s still starts.
         lookAgain: undo === undefined ? isPassing(seen) : seen.scenario.passing,
         ...defined({ undo, resumes }),
