@@ -37,6 +37,8 @@ export function withK0sctl({ controllers, workers }: Layout, k0sctl: string, fol
             role: workers.includes(machine) ? "worker" : "controller+worker",
             installFlags: workers.includes(machine) ? WORKER_FLAGS : CONTROLLER_FLAGS,
             ssh: { address: machine.address, user: "root", keyPath: join(LAB_DIR, "key") },
+            // Without this, k0sctl ignores the path and has each host download the release.
+            uploadBinary: true,
             k0sBinaryPath: localPath,
         }));
         const spec = { hosts, k0s: { version, config: await clusterConfig() } };

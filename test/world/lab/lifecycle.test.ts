@@ -4,11 +4,13 @@ import { assertCluster, eventually, untilNodesAreSteady } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
 import { tracesOn } from "./inspect";
 import { describeOnOwnLab } from "./lab";
-import { bootMachine, c1, c2, c3, destroyMachine, on, w1 } from "./machines";
+import { bootMachine, c1, c2, c3, destroyMachine, machineAt, on, w1 } from "./machines";
 import { BUDGET, replicasDuring, startPods } from "./pods";
 import { watched } from "./watch";
 
-const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1] };
+/** An upgrade drains a worker only if another can take its pods. */
+const w2 = machineAt("w2", 22);
+const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2] };
 const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
 const DATABASE = "/var/lib/k0s/etcd/member/snap/db";
 
@@ -27,6 +29,7 @@ describeOnOwnLab(
         }
 
         it("bootstraps blank machines and runs a Deployment", async () => {
+            await bootMachine(w2);
             await up();
             await assertCluster(LAYOUT);
             await startPods(c1);
@@ -84,7 +87,7 @@ describeOnOwnLab(
 
         it("does not start the first controller alone without its etcd data, unless its seal is removed", async () => {
             await on(c1, "systemctl stop k0scontroller");
-            for (const machine of [c2, c3, w1]) await destroyMachine(machine);
+            for (const machine of [c2, c3, w1, w2]) await destroyMachine(machine);
             await on(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");
             await eventually(30, async () =>
                 assert.match(await on(c1, "journalctl -u k0scontroller -n 20"), /failed to join controller/),
