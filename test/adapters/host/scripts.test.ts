@@ -158,6 +158,28 @@ describeHosts("the programs that clean up and look", () => {
         }
     });
 
+    it("ignore a stopped service whose unit file was deleted, but not a running one", () => {
+        const unit = "/etc/systemd/system/k0scontroller.service";
+        for (const [load, active, hasFile, isFound] of [
+            ["loaded", "inactive", false, false],
+            ["loaded", "failed", false, false],
+            ["not-found", "failed", false, false],
+            ["loaded", "active", false, true],
+            ["loaded", "failed", true, true],
+        ] as const) {
+            const shown = `LoadState=${load} ActiveState=${active} FragmentPath=${unit} '' LoadState=not-found ActiveState=inactive`;
+            const { said } = inNamespace(
+                "probe",
+                { DATA_DIR: "/var/lib/k0s", K0S: "/srv/k0s", KUBELET_ROOT_DIR: "", MARKER: "/srv/marker" },
+                `mkdir -p /run/systemd/system /etc/systemd/system; ${hasFile ? `touch ${unit}` : ""}
+                printf '%s\\n' '#!/bin/sh' "printf '%s\\n' ${shown}" >/run/fake/systemctl; chmod +x /run/fake/systemctl`,
+                ":",
+            );
+            const { units } = parseHostProbe(said, "10.0.0.1", "/var/lib/k0s");
+            assert.equal(units.controller !== undefined, isFound, `${load} ${active}`);
+        }
+    });
+
     it("read of the program's files only what was written since and has the same size", () => {
         const sum = (text: string): string => createHash("sha256").update(text).digest("hex");
         const files = {

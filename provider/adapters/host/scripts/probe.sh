@@ -195,7 +195,9 @@ END
 
 systemd_unit() {
     [ -n "$load" ] || fail 'systemctl does not respond'
-    if [ "$load" = not-found ] && [ "$active" = inactive ]; then return 0; fi
+    # k0s 1.32's reset deletes the unit file without reloading systemd, which may still report the unit as loaded.
+    [ -z "$fragment" ] || [ -e "$fragment" ] || load=not-found
+    case $load/$active in not-found/inactive | not-found/failed) return 0 ;; esac
     case $state in enabled*) enabled=yes ;; *) enabled=no ;; esac
     # shellcheck disable=SC2086 # a list of paths
     say_unit "$1" "$enabled ${active:-unknown} ${sub:-unknown} ${restarts:-0}" \
