@@ -19,7 +19,7 @@ interface DeadFirst {
  * Runs a removal. A healthy controller that its component dropped first removes the dead ones dropped with it (safety.md 25): they block
  * it, and the engine does not start their deletes while it depends on them. `tried`: hosts whose removal has already been attempted.
  */
-export function removeAfterDeadSiblings<P extends Passing & { readonly kind: string }>(
+export async function removeAfterDeadSiblings<P extends Passing & { readonly kind: string }>(
     node: Node,
     outs: NodeOutputs,
     work: Work<P, void>,
@@ -27,7 +27,7 @@ export function removeAfterDeadSiblings<P extends Passing & { readonly kind: str
 ): Promise<void> {
     const component = node.run.program.droppedBy(outs);
     if (component === undefined || outs.role === "worker") return attempt(node, work);
-    return attempt<P | DeadFirst, void>(node, {
+    await attempt<P | DeadFirst, unknown>(node, {
         ...(work as Omit<typeof work, "prepare" | "moves">),
         decide: (session, seen) => {
             const plan = work.decide(session, seen);
