@@ -27,7 +27,7 @@ import { inputsOf, type NodeOutputs, type NodeStatus } from "../state/outputs";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 
 /** Fixed words, without times or reasons that vary: a second refresh must find nothing new (architecture.md, "drift"). */
-const UNREACHABLE = "the host does not answer by SSH";
+export const UNREACHABLE = "the host does not answer by SSH";
 const NOBODY = "the host or its cluster could not be checked";
 const ALONE = "k0s is not responding on the cluster's only controller";
 const FOREIGN = "the host belongs to another cluster";

@@ -4,10 +4,8 @@ import { changedInputs, isStoredOnly } from "../state/diff";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { foundIn } from "./found";
 import type { Situation } from "./look";
+import { UNREACHABLE } from "./read";
 import type { Session } from "./session";
-
-/** The drift of an unreachable host, worded as a refresh reports it. */
-const UNREACHABLE = "the host does not answer by SSH";
 
 /** Changes of these need the cluster, but not the host. */
 const CLUSTER_SIDE = ["cluster", "lifecycle"];
