@@ -17,7 +17,7 @@ import { foundReady } from "./found";
 import type { Remembered } from "./look";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
-import { nodeAndMachine, onHost, operationOf, type Way } from "./under-lock";
+import { nodeAndMachine, onHost, operationOf, type LockedSession } from "./under-lock";
 import { shareAddress } from "../model/addresses";
 import type { Run } from "../run/run";
 import { recordResource } from "../stages/membership/record-resource";
@@ -60,20 +60,20 @@ export function addition(adding: Addition): AddWork {
         locks: (situation) => nodeAndMachine(situation, {}),
         decide: (session, { situation, record, held }) =>
             decideAdd(session, situation, held === undefined ? knowledge : { ...knowledge, ...defined({ record }) }),
-        act: (decided, way) => add(adding, decided, way),
+        act: (decided, locked) => add(adding, decided, locked),
     };
 }
 
 /** `add` in the midst of another act: everything is looked at and decided afresh. */
-export async function addUnder(adding: Addition, way: Way): Promise<FoundOutputs> {
-    return (await add(adding, await lookAgain(addition(adding), way), way)).found;
+export async function addUnder(adding: Addition, locked: LockedSession): Promise<FoundOutputs> {
+    return (await add(adding, await lookAgain(addition(adding), locked), locked)).found;
 }
 
 /** What our own interrupted operation left is taken back first, and then everything is looked at afresh. */
-async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, way: Way): Promise<Added> {
+async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, locked: LockedSession): Promise<Added> {
     const { node, mark } = adding;
     const isRepair = adding.isRepair === true;
-    let operation = onHost({ ...operationOf(node, way, situation, mark), isRepair }, way.session, plan.host);
+    let operation = onHost({ ...operationOf(node, locked, situation, mark), isRepair }, locked.session, plan.host);
     // A join compares versions itself, once the host is checked.
     if (plan.undo !== undefined || plan.steps.kind !== "join") await refuseWhileVersionsMove(operation);
     node.progress.begun = true;
@@ -88,11 +88,11 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, wa
             await carryOut({ ...operation, prefetched: adding.prefetch?.path }, node.run, plan, adding.given);
         else {
             await undoJoin(operation, plan.undo);
-            const afresh = await lookAgain(addition(adding), way);
+            const afresh = await lookAgain(addition(adding), locked);
             if (afresh.plan.undo !== undefined) throw stillHalfDone(node);
             operation = onHost(
-                { ...operationOf(node, way, afresh.situation, mark), isRepair },
-                way.session,
+                { ...operationOf(node, locked, afresh.situation, mark), isRepair },
+                locked.session,
                 afresh.plan.host,
             );
             await carryOut(operation, node.run, afresh.plan);

@@ -11,7 +11,7 @@ import { quietSince, untilEnded } from "../run/beside";
 import { resourceName } from "../state/outputs";
 import { decideAlone, type LonePlan } from "./lone-controller";
 import { look, type OwnHelper, type Remembered, type Situation } from "./look";
-import { type Again, type End, untilDone } from "./patience";
+import { type Again, type End, untilDone } from "./retry-policy";
 import { refusedBy } from "./refused";
 import { candidatesFor, logOf, type Node, openSession, type Purpose, type Session } from "./session";
 import { type Decided, type Passing, settled } from "./settled";
@@ -19,10 +19,10 @@ import {
     interruptedBefore,
     isChanging,
     leftToLock,
-    type Locked,
+    type LockScope,
     nodeAndMachine,
     underLock,
-    type Way,
+    type LockedSession,
 } from "./under-lock";
 import { joinVersion } from "../decide/state/controller-versions";
 
@@ -56,13 +56,13 @@ export interface Looking<P extends Plan> {
 
 /** An operation: what it decides on a look, and how it acts on that. */
 export interface Work<P extends Plan, T> extends Looking<P | Nothing<T> | Refusal> {
-    readonly act: (decided: Decided<P>, way: Way) => Promise<T | Rest<T>>;
+    readonly act: (decided: Decided<P>, locked: LockedSession) => Promise<T | Rest<T>>;
     /** Replaces `act` if the only controller cannot start and the program allows giving the cluster up. Default: fail. */
     readonly abandon?: (refusal: MkeError) => Promise<T>;
     /** Slow preparation that needs no lock. It runs after the first decision, and must not change the node or the cluster. */
     readonly prepare?: (session: Session, decided: Decided<P>) => Promise<void>;
     /** What it locks, by the first look; default the node and its machine. */
-    readonly locks?: (situation: Situation, session: Session) => Locked;
+    readonly locks?: (situation: Situation, session: Session) => LockScope;
     /** Names of the nodes that this run changes first; default none. */
     readonly others?: (session: Session) => readonly string[];
     /** Its node may join through the helper, which is not taken away meanwhile. */
@@ -79,12 +79,12 @@ export class Rest<T> {
 type Plan = Passing & { readonly kind: string };
 
 /**
- * Looks and decides, and once more under the lock, where it acts. A round that cannot get there is begun again, for as long as its
- * reason has patience.
+ * Looks and decides, and once more under the lock, where it acts. A round that cannot get there is begun again, as often as the
+ * retry policy allows.
  */
 export function attempt<P extends Plan, T>(node: Node, work: Work<P, T>): Promise<T> {
     return untilDone(askerOf(node), "change", (itself) =>
-        onTheWay(
+        withSession(
             node,
             "change",
             itself,
@@ -96,19 +96,19 @@ export function attempt<P extends Plan, T>(node: Node, work: Work<P, T>): Promis
 
 /** One look, which changes nothing. */
 export function observe<T>(node: Node, answer: (session: Session) => Promise<End<T>>): Promise<T> {
-    return untilDone(askerOf(node), "read", (itself) => onTheWay(node, "read", itself, answer));
+    return untilDone(askerOf(node), "read", (itself) => withSession(node, "read", itself, answer));
 }
 
 /** Connects as for a change, but takes no lock. */
 export function withoutLock<T>(node: Node, action: (session: Session) => Promise<End<T>>): Promise<T> {
-    return untilDone(askerOf(node), "change", (itself) => onTheWay(node, "change", itself, action));
+    return untilDone(askerOf(node), "change", (itself) => withSession(node, "change", itself, action));
 }
 
 function askerOf({ inputs }: Node): { readonly host: string; readonly log: Log } {
     return { host: inputs.host, log: logOf(inputs) };
 }
 
-async function onTheWay<T>(
+async function withSession<T>(
     node: Node,
     purpose: Purpose,
     itself: readonly string[],
@@ -201,9 +201,9 @@ async function twoLooks<P extends Plan, T>(node: Node, session: Session, work: W
     if (isRefusal(plan) && !(await leftToLock(session, plan, wasChanging))) return { refused: plan };
 
     if (!isRefusal(plan)) await work.prepare?.(session, { situation, plan });
-    const locked = work.locks?.(situation, session) ?? nodeAndMachine(situation, node.state);
+    const scope = work.locks?.(situation, session) ?? nodeAndMachine(situation, node.state);
     const act = async (): Promise<End<T>> => {
-        const end = await underLock(session, locked, async (held): Promise<End<T | Rest<T>>> => {
+        const end = await underLock(session, scope, async (held): Promise<End<T | Rest<T>>> => {
             const second = await lookAndDecide(session, work, held.found, { held, outlasted: first.outlasted });
             if ("again" in second) return second;
             if (isNothing(second.plan)) return { done: nothing(second.plan, session) };
@@ -250,7 +250,7 @@ function lookAndDecide<P extends Plan>(
 /** Once more in the midst of an act, after which nobody goes back: whatever is in the way ends the operation. */
 export async function lookAgain<P extends Plan>(
     work: Looking<P | Refusal>,
-    { session, held }: Way,
+    { session, held }: LockedSession,
 ): Promise<Decided<P>> {
     const decided = await lookAndDecide(session, work, held.found, { held });
     if ("again" in decided) throw decided.error;

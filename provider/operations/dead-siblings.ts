@@ -51,9 +51,9 @@ export async function removeAfterDeadSiblings<P extends Passing & { readonly kin
                     : `${alive.host} responds to SSH; to have it removed as dead, power it off.`;
             return { ...plan, advice: `${plan.advice ?? ""} ${more ?? ""}`.trim() };
         },
-        act: async ({ situation, plan }, way) => {
-            if (!isDeadFirst(plan)) return work.act({ situation, plan }, way);
-            const { session } = way;
+        act: async ({ situation, plan }, locked) => {
+            if (!isDeadFirst(plan)) return work.act({ situation, plan }, locked);
+            const { session } = locked;
             return new Rest(async () => {
                 for (const dead of plan.dead) {
                     session.log.line(`${dead.host} appears to be dead and must leave first`, "quiet");

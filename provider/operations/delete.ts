@@ -17,7 +17,7 @@ import { type EndOfCluster, knowledgeOf, decideDelete, isLastController } from "
 import type { Situation } from "./look";
 import type { Node, Session } from "./session";
 import { notReset, takeOut } from "./take-out";
-import { operationOf, type Way, withHost } from "./under-lock";
+import { operationOf, type LockedSession, withHost } from "./under-lock";
 import { ConnectionError } from "../basics/errors";
 import { withStateDeleteAdvice } from "./cluster-gone";
 import { tracesOf } from "../decide/state/dead";
@@ -75,9 +75,9 @@ function removing(node: Node, outs: NodeOutputs, itself: Removal): Work<RemovePl
             return mayPass ? { ...plan, passesWithOthers: true } : orNothing(session, plan);
         },
         abandon: (refusal) => resetAlone(node, outs, refusal),
-        act: async ({ situation, plan }, way) => {
-            if (plan.kind === "end-cluster") return end(node, outs, situation, way);
-            await takeOut(node, outs, { situation, plan }, way);
+        act: async ({ situation, plan }, locked) => {
+            if (plan.kind === "end-cluster") return end(node, outs, situation, locked);
+            await takeOut(node, outs, { situation, plan }, locked);
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
     };
@@ -89,8 +89,8 @@ function blockersOf({ memberId }: NodeOutputs, { cluster }: Situation): string[]
     return cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
 }
 
-async function end(node: Node, outs: NodeOutputs, situation: Situation, way: Way): Promise<void> {
-    const host = withHost(operationOf(node, way, situation, outs), way.session, situation);
+async function end(node: Node, outs: NodeOutputs, situation: Situation, locked: LockedSession): Promise<void> {
+    const host = withHost(operationOf(node, locked, situation, outs), locked.session, situation);
     if (host === undefined) return;
     await refuseWhileVersionsMove(host);
     node.progress.begun = true;

@@ -24,7 +24,7 @@ import { nodeNamed } from "../model/named";
 import { PROBE_STAGE as STAGE, type Probed, probeHost, probeUnlessDead } from "./probe-host";
 import { withWorkerServers } from "./probe-workers";
 import { withResolvedServers } from "./worker-servers";
-import type { Again } from "./patience";
+import type { Again } from "./retry-policy";
 import { glanceSeconds, isUnreachable, type Session } from "./session";
 import { followMkeLayout, probePaths } from "./layout";
 

@@ -20,7 +20,7 @@ import { newProgress } from "../stages/operation";
 import { observe } from "./attempt";
 import { decideRepair, knowledgeOf } from "./decide";
 import { glance, type Situation } from "./look";
-import type { End } from "./patience";
+import type { End } from "./retry-policy";
 import { logOf, type Node, type Session } from "./session";
 import { settled } from "./settled";
 import { inputsOf, type NodeOutputs, type NodeStatus } from "../state/outputs";

@@ -9,7 +9,7 @@ import { Rest } from "./attempt";
 import type { Situation } from "./look";
 import type { Session } from "./session";
 import { takeOut } from "./take-out";
-import { underLock, type Way, whileAway } from "./under-lock";
+import { underLock, type LockedSession, whileAway } from "./under-lock";
 
 /** A rebuild that was decided on. */
 export interface Rebuild {
@@ -26,27 +26,27 @@ export async function rebuildNode(
     adding: Addition,
     olds: NodeOutputs,
     { situation, plan: { removal, drift } }: { readonly situation: Situation; readonly plan: Rebuild },
-    way: Way,
+    locked: LockedSession,
 ): Promise<FoundOutputs | Rest<FoundOutputs>> {
-    const { session } = way;
+    const { session } = locked;
     const { host } = situation;
     const nodeName = host === undefined ? olds.nodeName : nameAgain(session, olds, host);
     const again = addingAgain(adding, olds, host);
-    const takeOutFirst = async (on: Way): Promise<void> => {
+    const takeOutFirst = async (on: LockedSession): Promise<void> => {
         session.log.line(`rebuild: ${drift.join("; ")}`, "quiet");
         await takeOut(adding.node, olds, { situation, plan: removal }, on, "rebuild");
     };
     if (nodeName === olds.nodeName) {
-        return whileAway(way, situation, async () => {
-            const away: Way = { ...way, isAway: true };
+        return whileAway(locked, situation, async () => {
+            const away: LockedSession = { ...locked, isAway: true };
             await takeOutFirst(away);
             return addUnder(again, away);
         });
     }
-    await takeOutFirst(way);
+    await takeOutFirst(locked);
     // Two machines may have got each other's names: neither keeps the old one's lock while it waits for the new one's.
-    const locked = { nodeName, machineId: host?.machineId };
-    return new Rest(() => underLock(session, locked, (held) => addUnder(again, { session, held })));
+    const scope = { nodeName, machineId: host?.machineId };
+    return new Rest(() => underLock(session, scope, (held) => addUnder(again, { session, held })));
 }
 
 /** For the second half, in which everything is looked at and decided afresh. */

@@ -32,9 +32,9 @@ export async function removeDead(successor: Session, dead: DepartingNode, inputs
         attempt<RemovePlan, unknown>(node, {
             remembered: { ...state, leaves: true },
             decide: (session, seen) => decide(session, seen, dead),
-            act: async (decided, way) => {
-                await proveDead(way.session, dead, decided.situation.cluster);
-                await takeOut(node, { token: token ?? "", presumedDead: dead }, decided, way);
+            act: async (decided, locked) => {
+                await proveDead(locked.session, dead, decided.situation.cluster);
+                await takeOut(node, { token: token ?? "", presumedDead: dead }, decided, locked);
             },
         }),
     );

@@ -4,7 +4,7 @@ import type { VerdictReport } from "../decide/state/etcd-verdict";
 import { MATRIX, type Scenario } from "../decide/tables/matrix";
 import type { NodeInputs } from "../model/inputs";
 import type { Situation } from "./look";
-import type { Again } from "./patience";
+import type { Again } from "./retry-policy";
 
 /** States every normal join or leave passes through last up to 15 s (observed.md). Never longer than `timeouts.ready`. */
 const PASSING_SECONDS = 30;

@@ -29,7 +29,7 @@ import type { Situation } from "./look";
 import { removeDead } from "./remove-dead";
 import type { Session } from "./session";
 import type { Decided } from "./settled";
-import { onHost, operationOf, type Way } from "./under-lock";
+import { onHost, operationOf, type LockedSession } from "./under-lock";
 import { Prefetch } from "./prefetch";
 
 type SuccessorPlan = AddOnHost & {
@@ -59,21 +59,21 @@ function addAfter(adding: Addition, tried: readonly string[]): Promise<Added> {
         ...addition(own),
         decide: (session, seen) => decide(own, session, seen, tried),
         prepare: async (session, decided) => adding.prefetch?.start(session, decided),
-        act: async (decided, way) => {
+        act: async (decided, locked) => {
             const { situation, plan } = decided;
-            if (plan.steps.kind !== "join") return addition(own).act(decided, way);
-            await requireRoomForAll(way.session, withoutNodes(situation.cluster, plan.blocking), plan.undo?.member);
-            if (plan.blocking.length === 0) return join(own, decided, way, tried.length > 0);
-            await checkSuccessor(own, decided, way);
+            if (plan.steps.kind !== "join") return addition(own).act(decided, locked);
+            await requireRoomForAll(locked.session, withoutNodes(situation.cluster, plan.blocking), plan.undo?.member);
+            if (plan.blocking.length === 0) return join(own, decided, locked, tried.length > 0);
+            await checkSuccessor(own, decided, locked);
             return new Rest(async () => {
                 // Each of the following operations retries on its own.
                 node.progress = { ...node.progress, begun: true };
                 for (const dead of plan.blocking) {
-                    way.session.log.line(
+                    locked.session.log.line(
                         `its predecessor ${dead.host} appears to be dead and must leave first`,
                         "quiet",
                     );
-                    await removeDead(way.session, dead, removalInputs(way.session, situation, dead));
+                    await removeDead(locked.session, dead, removalInputs(locked.session, situation, dead));
                 }
                 return addAfter(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
             });
@@ -148,11 +148,15 @@ function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boole
 async function checkSuccessor(
     { node, mark }: Addition,
     { situation, plan }: Decided<SuccessorPlan>,
-    way: Way,
+    locked: LockedSession,
 ): Promise<void> {
     if (plan.undo !== undefined) return;
     const afterwards = { ...situation, cluster: withoutNodes(situation.cluster, plan.blocking) };
-    const operation = onHost({ ...operationOf(node, way, afterwards, mark), isRepair: true }, way.session, plan.host);
+    const operation = onHost(
+        { ...operationOf(node, locked, afterwards, mark), isRepair: true },
+        locked.session,
+        plan.host,
+    );
     await checkBeforeJoin(operation, controllers(operation, node.run));
     if (operation.kind === "controller") await planConfiguration(operation);
 }
@@ -160,7 +164,7 @@ async function checkSuccessor(
 async function join(
     adding: Addition,
     decided: Decided<SuccessorPlan>,
-    way: Way,
+    locked: LockedSession,
     hasRemoved: boolean,
 ): Promise<Added | Rest<Added>> {
     const { succession } = decided.plan;
@@ -169,9 +173,9 @@ async function join(
     const isRepair =
         hasRemoved ||
         predecessors.some(({ isPermitted }) => isPermitted) ||
-        (await followsDeadNode(way.session, decided));
+        (await followsDeadNode(locked.session, decided));
     try {
-        return await addition({ ...adding, isRepair }).act(decided, way);
+        return await addition({ ...adding, isRepair }).act(decided, locked);
     } catch (error) {
         const dead = predecessors.map(({ node }) => node).filter((node) => livenessOf(node, cluster).life === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";

@@ -7,20 +7,20 @@ import type { Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
-import { operationOf, withHost, type Way } from "./under-lock";
+import { operationOf, withHost, type LockedSession } from "./under-lock";
 
 /** Takes a node out of its cluster, and what is on its machine. `recordAs`: of what it is a part. */
 export async function takeOut(
     node: Node,
     outs: Pick<Operation, "token" | "presumedDead"> & { readonly installedBinary?: boolean },
     { situation, plan }: Decided<RemovePlan>,
-    way: Way,
+    locked: LockedSession,
     recordAs: "remove" | "rebuild" = "remove",
 ): Promise<void> {
-    const { session } = way;
+    const { session } = locked;
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
-    const operation = { ...operationOf(node, way, situation, outs), isRepair, presumedDead: outs.presumedDead };
+    const operation = { ...operationOf(node, locked, situation, outs), isRepair, presumedDead: outs.presumedDead };
     const host = plan.touchesHost ? withHost(operation, session, situation) : undefined;
     if (host !== undefined && plan.steps.machine !== "none") await requireResettable(host);
     node.progress.begun = true;

@@ -23,7 +23,7 @@ import { directoriesToStore, inputsOnHost } from "../decide/host/layout";
  */
 export function underLock<T>(
     session: Session,
-    { nodeName, machineId }: Locked,
+    { nodeName, machineId }: LockScope,
     action: (held: HeldLock) => Promise<T>,
 ): Promise<T> {
     const proceed = (): void => {
@@ -54,7 +54,7 @@ function lockKindOf({ role }: NodeInputs, nodeName: string, machineId?: string):
 }
 
 /** What an operation works on: two with one name, or with one machine, take turns. */
-export interface Locked {
+export interface LockScope {
     readonly nodeName: string;
     /** undefined: the machine is not touched under this lock. */
     readonly machineId?: string | undefined;
@@ -64,7 +64,7 @@ export interface Locked {
 export function nodeAndMachine(
     { nodeName, host }: Situation,
     state: { readonly machineId?: string | undefined },
-): Locked {
+): LockScope {
     const isOther = host !== undefined && isOtherMachine(host, defined({ machineId: state.machineId }));
     return { nodeName, machineId: isOther ? undefined : host?.machineId };
 }
@@ -101,8 +101,8 @@ export async function leftToLock(session: Session, refusal: Refusal, wasChanging
     return true;
 }
 
-/** What an act works with. */
-export interface Way {
+/** A session and the lock that it holds. */
+export interface LockedSession {
     readonly session: Session;
     readonly held: HeldLock;
     /** Its node has the turn to be away already, for all of the act. */
@@ -115,7 +115,7 @@ export interface Way {
  * none waits for ever.
  */
 export function whileAway<T>(
-    { session, isAway }: Way,
+    { session, isAway }: LockedSession,
     { nodeName, cluster }: Situation,
     action: () => Promise<T>,
 ): Promise<T> {
@@ -129,11 +129,11 @@ export function whileAway<T>(
 /** What the pipelines work with; `situation` is the look that was decided on under the lock. */
 export function operationOf(
     node: Node,
-    way: Way,
+    locked: LockedSession,
     situation: Situation,
     { token, installedBinary }: { readonly token: string; readonly installedBinary?: boolean },
 ): Operation {
-    const { session, held } = way;
+    const { session, held } = locked;
     const { inputs, cluster, log } = session;
     const { begun, hostChanged, origin } = node.progress;
     node.progress = { ...newProgress(installedBinary), begun, hostChanged, ...defined({ origin }) };
@@ -151,7 +151,7 @@ export function operationOf(
         token,
         progress: node.progress,
         takingTurnToDrain: (action) => withLock(requestFor(session, { drain: inputs.drain.concurrency }), action),
-        whileAway: (action) => whileAway(way, situation, action),
+        whileAway: (action) => whileAway(locked, situation, action),
     };
 }
 

@@ -16,7 +16,7 @@ import type { Situation } from "./look";
 import { nameAgain, rebuildNode } from "./rebuild";
 import { repair } from "./repair";
 import { logOf, type Node, type Session } from "./session";
-import { type Locked, onHost, operationOf } from "./under-lock";
+import { type LockScope, onHost, operationOf } from "./under-lock";
 import { recordResource } from "../stages/membership/record-resource";
 import { foundDown, type StoreOnly, storeWhileDown } from "./store-while-down";
 import { addAsSuccessor } from "./succession";
@@ -94,26 +94,26 @@ function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<U
     return {
         remembered: olds,
         joins: true,
-        locks: (situation, session) => lockedFor(session, olds, situation),
+        locks: (situation, session) => lockScopeOf(session, olds, situation),
         moves: ({ kind }) => kind === "rebuild" || kind === "refuse",
         decide: (session, { situation, record }) =>
             storeWhileDown(session, situation, olds) ??
             decideUpdate(session, situation, knowledgeOf(olds, record), olds),
-        act: async ({ situation, plan }, way) => {
+        act: async ({ situation, plan }, locked) => {
             switch (plan.kind) {
                 case "store":
-                    await recordResource(operationOf(node, way, situation, olds), olds.memberId, lifecycle);
-                    way.session.log.line(
+                    await recordResource(operationOf(node, locked, situation, olds), olds.memberId, lifecycle);
+                    locked.session.log.line(
                         `warning: ${plan.why}; its settings are stored, and the drift remains`,
                         "quiet",
                     );
                     return foundDown(olds);
                 case "finish":
-                    return addUnder(adding, way);
+                    return addUnder(adding, locked);
                 case "rebuild":
-                    return rebuildNode(adding, olds, { situation, plan }, way);
+                    return rebuildNode(adding, olds, { situation, plan }, locked);
                 case "repair": {
-                    const operation = onHost(operationOf(node, way, situation, olds), way.session, plan.host);
+                    const operation = onHost(operationOf(node, locked, situation, olds), locked.session, plan.host);
                     const found = await repair(node, operation, plan);
                     await recordResource(operation, found.memberId, lifecycle);
                     return found;
@@ -124,7 +124,7 @@ function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<U
 }
 
 /** The machine, too, unless it is a new one with a name of its own: that name is locked before the machine, for the second half. */
-function lockedFor(session: Session, olds: NodeOutputs, { host, nodeName }: Situation): Locked {
+function lockScopeOf(session: Session, olds: NodeOutputs, { host, nodeName }: Situation): LockScope {
     const isRenamed = host !== undefined && nameAgain(session, olds, host) !== nodeName;
     return { nodeName, machineId: isRenamed ? undefined : host?.machineId };
 }

@@ -16,7 +16,7 @@ import { foundReady } from "./found";
 import { look } from "./look";
 import type { Node } from "./session";
 import { type Decided, settled, type Passing } from "./settled";
-import { onHost, operationOf, type Way } from "./under-lock";
+import { onHost, operationOf, type LockedSession } from "./under-lock";
 import type { UpdatePlan } from "./decide-update";
 
 /** Workers without `maxUnavailable` are upgraded one at a time. */
@@ -85,9 +85,9 @@ function attemptUpgrade(node: Node, olds: NodeOutputs, onFailure: (error: unknow
         others: () => (kind === "controller" ? run.beside.endBefore(itself) : []),
         decide: (session, { situation, record }) =>
             orBlocked(decideUpgrade(session, situation, knowledgeOf(olds, record), olds)),
-        act: async ({ situation, plan }, way) => {
+        act: async ({ situation, plan }, locked) => {
             if (plan.kind === "blocked") return { deferred: plan.what };
-            const operation = upgradeOperation(node, olds, { situation, plan }, way);
+            const operation = upgradeOperation(node, olds, { situation, plan }, locked);
             try {
                 await upgradeNode(operation, plan);
             } catch (error) {
@@ -131,10 +131,10 @@ function upgradeOperation(
     node: Node,
     olds: NodeOutputs,
     { situation, plan }: Decided<UpgradePlan>,
-    way: Way,
+    locked: LockedSession,
 ): HostOperation {
     const inputs: NodeInputs = { ...node.inputs, drain: { ...node.inputs.drain, onFailure: "fail" } };
     const pooled = inputs.role === "worker" ? { ...inputs, pool: inputs.pool ?? DEFAULT_POOL } : inputs;
-    const operation = operationOf(node, { ...way, session: { ...way.session, inputs: pooled } }, situation, olds);
-    return onHost({ ...operation, inputs }, way.session, plan.host);
+    const operation = operationOf(node, { ...locked, session: { ...locked.session, inputs: pooled } }, situation, olds);
+    return onHost({ ...operation, inputs }, locked.session, plan.host);
 }

@@ -4,7 +4,7 @@ import { describe, it } from "mocha";
 import { Queues } from "../../provider/basics/queue";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type End, untilDone } from "../../provider/operations/patience";
+import { type End, untilDone } from "../../provider/operations/retry-policy";
 import { Beside, quietSince, type Removal, untilEnded } from "../../provider/run/beside";
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";

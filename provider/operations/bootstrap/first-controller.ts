@@ -20,7 +20,11 @@ import { survey } from "./survey";
 import { machineFor, rollBack } from "./ticket";
 
 /** Locks live in the cluster. Until it exists, the check of the marker before each change on the host takes their place. */
-const NO_LOCK: Founder["held"] = { prove: () => Promise.resolve(), record: () => Promise.resolve(), found: undefined };
+const MARKER_AS_LOCK: Founder["held"] = {
+    prove: () => Promise.resolve(),
+    record: () => Promise.resolve(),
+    found: undefined,
+};
 
 /**
  * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.
@@ -74,7 +78,7 @@ function founderOf(
         keepsRunning,
         token: ticketOn(host)?.token ?? "",
         begunBefore: true,
-        held: NO_LOCK,
+        held: MARKER_AS_LOCK,
         cluster: { config: configForNewCluster(inputs.k0sConfig), helperFacts: { clusterId: NO_CLUSTER_YET } },
     };
 }

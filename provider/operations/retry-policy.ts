@@ -31,18 +31,18 @@ export interface Again {
     readonly of?: string;
     /** Waits, or mends what it can; neither a lock nor a connection is held. Answers what is to be told, where that is known only now. */
     readonly first?: () => Promise<MkeError | undefined>;
-    /** What the operation fails with once the patience is over. */
+    /** What the operation fails with once its retries are used up. */
     readonly error?: MkeError;
 }
 
 /** How a round ends. */
 export type End<T> = { readonly done: T } | { readonly refused: Refusal } | Again;
 
-interface Patience {
+interface RetryPolicy {
     /** How often at most, of each. */
     readonly times: Readonly<Record<Purpose, number>>;
     /** The line in the log. */
-    readonly told?: (why: string) => string;
+    readonly message?: (why: string) => string;
 }
 
 const ONCE = { change: 1, read: 1 };
@@ -51,22 +51,22 @@ const ALWAYS = { change: Infinity, read: Infinity };
 
 const lookingAgain = (why: string): string => `looking for a controller again: ${why}`;
 
-export const PATIENCE: Readonly<Record<Reason, Patience>> = {
+const RETRY_POLICIES: Readonly<Record<Reason, RetryPolicy>> = {
     "helper-is-target": { times: ONCE },
     // Another one may be lost as well while an operation waits for its turn; to a look a second one tells, and more only take time.
-    "helper-lost": { times: { change: 3, read: 1 }, told: lookingAgain },
+    "helper-lost": { times: { change: 3, read: 1 }, message: lookingAgain },
     // There are only so many controllers that this process can remove.
-    "helper-removed": { times: ALWAYS, told: lookingAgain },
+    "helper-removed": { times: ALWAYS, message: lookingAgain },
     "helpers-leaving": { times: ALWAYS },
     // Two minutes, which a join rarely takes.
-    "helper-joins": { times: { change: 24, read: 1 }, told: lookingAgain },
+    "helper-joins": { times: { change: 24, read: 1 }, message: lookingAgain },
     // Each controller is passed over at most once.
     "helper-newer": { times: ALWAYS },
     "started-alone": { times: ONCE },
     "others-first": { times: ALWAYS },
     "others-changed": {
         times: ALWAYS,
-        told: () => "planning again, because this run has changed the cluster's workers",
+        message: () => "planning again, because this run has changed the cluster's workers",
     },
 };
 
@@ -83,12 +83,12 @@ export async function untilDone<T>(
         if ("done" in end) return end.done;
         if ("refused" in end) throw refusedBy(end.refused, host);
         const { again, of = "", first, error } = end;
-        const { times, told } = PATIENCE[again];
+        const { times, message } = RETRY_POLICIES[again];
         const count = (counts.get(again + of) ?? 0) + 1;
         counts.set(again + of, count);
         if (error !== undefined && count > times[purpose]) throw error;
         const why = (await first?.()) ?? error;
-        if (told !== undefined) log.line(told(why === undefined ? "" : reasonOf(why)));
+        if (message !== undefined) log.line(message(why === undefined ? "" : reasonOf(why)));
         if (again === "helper-is-target") itself.push(of);
     }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { ConnectionError, RefusedError } from "../../provider/basics/errors";
 import { refuse } from "../../provider/decide/plans/refusal";
-import { type Again, type End, untilDone } from "../../provider/operations/patience";
+import { type Again, type End, untilDone } from "../../provider/operations/retry-policy";
 import type { Purpose } from "../../provider/operations/session";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });
