@@ -38,13 +38,14 @@ from_base64() {
     fi
 }
 
+# openssl uses the CPU's SHA instructions; many builds of sha256sum do not, and take several times as long.
 sha256_of() {
-    if have sha256sum; then
+    if have openssl && digest=$(openssl dgst -sha256 -r <"$1" 2>/dev/null); then
+        printf '%s\n' "${digest%% *}"
+    elif have sha256sum; then
         sha256sum <"$1" | cut -d ' ' -f 1
-    elif have openssl; then
-        openssl dgst -sha256 -r <"$1" | cut -d ' ' -f 1
     else
-        fail 'neither sha256sum nor openssl is installed on the host'
+        fail 'the host has neither sha256sum nor a working openssl'
     fi
 }
 
