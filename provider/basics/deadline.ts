@@ -50,7 +50,7 @@ export interface WaitOptions<T> {
     readonly stage: string;
     readonly host?: string;
     readonly deadline: Deadline;
-    /** First pause between two looks; it doubles up to `maxInterval`. Default 200. */
+    /** Shortest pause between two polls. Default 200. */
     readonly interval?: number;
     /** Default 2000. */
     readonly maxInterval?: number;
@@ -75,10 +75,11 @@ export type Look<T> = { readonly done: T } | { readonly seen: string; readonly t
  * counts as "not yet". A lost lock is none of those.
  */
 export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
-    const { deadline, maxInterval = 2000 } = options;
-    let interval = options.interval ?? 200;
+    const { deadline } = options;
+    const started = performance.now();
     let last: LastSeen = {};
     for (;;) {
+        const polled = performance.now();
         const look = await lookOnce(options.look);
         if ("done" in look) return look.done;
         if ("seen" in look) last = { found: look.seen, topic: look.topic };
@@ -86,9 +87,19 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         deadline.tell(wordsFor(last));
         if (deadline.expired) throw timedOut(options, last);
         if (options.seesItThrough !== true) await requireEngine(options.stage, "the wait was cancelled");
-        await sleep(Math.min(interval, deadline.remaining));
-        interval = Math.min(interval * 2, maxInterval);
+        const now = performance.now();
+        await sleep(
+            Math.min(pollInterval({ waited: now - started, lastPoll: now - polled }, options), deadline.remaining),
+        );
     }
+}
+
+/** A pause adds at most a tenth to the wait, unless polls are slow: a busy host or API server is left alone for as long as it took. */
+export function pollInterval(
+    { waited, lastPoll }: { readonly waited: number; readonly lastPoll: number },
+    { interval = 200, maxInterval = 2000 }: Pick<WaitOptions<unknown>, "interval" | "maxInterval"> = {},
+): number {
+    return Math.min(Math.max(interval, waited / 10, lastPoll), maxInterval);
 }
 
 /** What the last look that answered found, and how the last one after it failed. */

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { normalAddress } from "../model/addresses";
+import { pollInterval } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
 import { ConnectionError } from "../basics/errors";
 import type { NodeKind } from "../model/inputs";
@@ -30,7 +31,7 @@ export interface Work {
     readonly through: string;
 }
 
-const LOOK_EVERY = 500;
+const POLLING = { interval: 50, maxInterval: 500 };
 
 /** What this process removes and joins, and how one such operation knows of the others. */
 export class Beside {
@@ -133,9 +134,10 @@ export function quietSince(others: () => readonly string[]): () => boolean {
 /** Waits until none of these is under way. Never to be called with a lock held. */
 export async function untilEnded(others: () => readonly string[], log: Log): Promise<undefined> {
     const isTime = seldom();
+    const started = performance.now();
     for (let names = others(); names.length > 0; names = others()) {
         if (isTime()) log.line(`waiting for this run's operations on ${shortList(names)}`);
-        await sleep(LOOK_EVERY);
+        await sleep(pollInterval({ waited: performance.now() - started, lastPoll: 0 }, POLLING));
         await requireEngine("waiting for other operations");
     }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { Deadline, type Look, waitFor, type WaitOptions } from "../../provider/basics/deadline";
+import { Deadline, type Look, pollInterval, waitFor, type WaitOptions } from "../../provider/basics/deadline";
 import { ConnectionError, LockError, RefusedError, TimeoutError } from "../../provider/basics/errors";
 
 const refused = new ConnectionError({ stage: "asking", what: "connection refused" });
@@ -117,5 +117,18 @@ describe("waiting for a state", () => {
         const deadline = Object.defineProperty(Deadline.after(20), "expired", { get: () => look.count() > 1 });
         assert.equal(await waitFor({ stage: "waiting", deadline, interval: 60_000, look }), "there");
         assert.equal(look.count(), 2);
+    });
+});
+
+describe("the pause between polls", () => {
+    it("is a tenth of the wait so far, within its limits", () => {
+        assert.deepEqual(
+            [0, 6000, 60_000].map((waited) => pollInterval({ waited, lastPoll: 5 })),
+            [200, 600, 2000],
+        );
+    });
+
+    it("is as long as a slow poll", () => {
+        assert.equal(pollInterval({ waited: 900, lastPoll: 900 }), 900);
     });
 });

@@ -36,7 +36,6 @@ async function untilReady(
         stage: STAGE,
         host: operation.target.address,
         deadline,
-        interval: 500,
         ...patience,
         look: () => lookForNode(operation, deadline),
         advice: `Check the journal of k0s${operation.kind} on ${operation.target.address} and \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again. If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`,
