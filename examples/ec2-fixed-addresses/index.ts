@@ -5,9 +5,9 @@ import { MkeControlPlane } from "pulumi-mke";
 const config = new pulumi.Config();
 
 export const { members, drift } = new MkeControlPlane("controller", {
-    connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
-    // A bootstrap must reach every host, but these instances are created one by one: set `controllers` to 1 for the first run.
-    hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"].slice(0, config.getNumber("controllers", { min: 1 })),
+    // Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
+    connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 },
+    hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,
     k0s: { version: "v1.36.3+k0s.2" },
     strategy: "in-place",
@@ -22,6 +22,15 @@ export const { members, drift } = new MkeControlPlane("controller", {
         };
         // EC2 applies these changes by stopping the instance, without waiting for etcd to recover in between.
         const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
-        return { triggers: [new aws.ec2.Instance(name, args, { ...options, replaceOnChanges }).id] };
+        // An existing instance waits for the nodes before it. A missing one is created at once, because a bootstrap must reach every host.
+        const { ids } = aws.ec2.getInstancesOutput({
+            filters: [
+                { name: "subnet-id", values: [args.subnetId] },
+                { name: "private-ip-address", values: [privateIp] },
+            ],
+            instanceStateNames: ["pending", "running", "stopping", "stopped"],
+        });
+        const dependsOn = ids.apply((found) => (found.length > 0 ? options.dependsOn : []));
+        return { triggers: [new aws.ec2.Instance(name, args, { ...options, dependsOn, replaceOnChanges }).id] };
     },
 });

@@ -3,7 +3,8 @@ import * as pulumi from "@pulumi/pulumi";
 import { type Machine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 
 const config = new pulumi.Config();
-const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
+// Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
+const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 };
 
 function instance(name: string, instanceType: string, options: pulumi.CustomResourceOptions): Machine {
     const args = {

@@ -19,6 +19,10 @@ declare module "@pulumi/aws" {
             constructor(name: string, args: InstanceArgs, options?: pulumi.CustomResourceOptions);
             readonly privateIp: pulumi.Output<string>;
         }
+        function getInstancesOutput(args?: {
+            filters?: { name: pulumi.Input<string>; values: pulumi.Input<string>[] }[];
+            instanceStateNames?: pulumi.Input<string>[];
+        }): pulumi.Output<{ ids: string[] }>;
     }
 }
 declare module "@pulumi/openstack" {

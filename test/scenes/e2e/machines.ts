@@ -56,15 +56,20 @@ export class Cloud {
         this.server.close();
     }
 
+    /** As `ec2.getInstancesOutput`, by private address. */
+    getInstances({ filters }: { filters: { name: string; values: string[] }[] }): pulumi.Output<{ ids: string[] }> {
+        const { values = [] } = filters.find(({ name }) => name === "private-ip-address") ?? {};
+        const found = [...this.instances].filter(([, { address, powered }]) => powered && values.includes(address));
+        return pulumi.output({ ids: found.map(([id]) => id) });
+    }
+
     /** `address`: "" for a new one. */
     private make(address: string): Made | Refused {
         if (this.isFull) return { refused: "there is no capacity" };
         const used = [...this.instances.values()];
         const host = address === "" ? this.newHost(used.length + 1) : this.hostAt(address);
-        if (used.includes(host)) {
-            if (host.powered) return { refused: `${address} is in use` };
-            host.wipe();
-        }
+        if (used.includes(host) && host.powered) return { refused: `${address} is in use` };
+        if (!host.powered) host.wipe();
         const id = `i-${used.length + 1}`;
         this.instances.set(id, host);
         this.onMade(this.sim);

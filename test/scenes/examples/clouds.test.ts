@@ -51,18 +51,20 @@ describeEngine("the examples with machines of a cloud", (start) => {
         });
     }
 
-    it("ec2-fixed-addresses replaces them one after the other @long", async () => {
+    it("ec2-fixed-addresses comes up with one up, and replaces machines one after the other @long", async () => {
         const scene = await start([], { isBlank: true });
         const { sim, engine } = scene;
         addMachines(sim, textOf("ec2-fixed-addresses"));
+        for (const host of sim.hosts) host.powerOff();
         cloud = await Cloud.start(sim, "c1");
-        const aws = { ec2: { Instance: ec2InstancesOf(cloud.url) } };
+        const aws = {
+            ec2: { Instance: ec2InstancesOf(cloud.url), getInstancesOutput: cloud.getInstances.bind(cloud) },
+        };
         const program = exampleProgram(sim, "ec2-fixed-addresses", { "@pulumi/aws": aws });
         await configure(scene, "old");
-        for (const count of ["1", "3"]) {
-            await engine.configure({ "mke:controllers": count });
-            await engine.up(program);
-        }
+        await engine.up(program);
+        assert.equal(sim.members().length, 3);
+        assert.deepEqual(Object.keys(await engine.preview(program)), ["same"]);
         const voters = watchVoters(scene);
         await configure(scene, "new");
         await engine.up(program);
