@@ -63,6 +63,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         async check(olds, news) {
             const { inputs, failures } = load.check().check(kind, news);
             run.program.checked(olds, news, inputs);
+            run.dependents.checked(news);
             return { inputs, failures: [...failures, ...versionFailures(olds, inputs)] };
         },
 

@@ -3,6 +3,7 @@ import { defined } from "../provider/basics/defined";
 import { lifecycleIn, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs } from "./args";
 import type { Place } from "./components/hosts";
+import type { Dependents } from "./dependents";
 import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
 
@@ -16,6 +17,7 @@ interface Declaration {
     /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
     readonly sharesAddresses?: boolean;
     readonly joinsFirst?: boolean;
+    readonly dependents?: Dependents;
 }
 
 interface Declared {
@@ -23,20 +25,28 @@ interface Declared {
     readonly children: ReadonlySet<string>;
     readonly retainOnDelete: boolean | undefined;
     readonly intent: pulumi.Inputs;
+    /** What only the first child adds to the intent. */
+    readonly first: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
 }
 
 const components = new WeakMap<pulumi.Resource, Declared>();
 
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
-    const { name, places, opts, joinsFirst } = declaration;
+    const { name, places, opts, joinsFirst, dependents } = declaration;
     const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
+    const hosts = hostList(declaration);
+    const resolved =
+        dependents === undefined || sdk.runtime.isDryRun()
+            ? undefined
+            : sdk.secret(hosts).apply(() => dependents.resolve(component));
     components.set(component, {
+        first: { name: places[0]?.name, intent: defined({ dependents: resolved }) },
         component: ownerIn(`${name}-`, component),
         children: new Set(places.map((place) => place.name)),
         retainOnDelete: opts?.retainOnDelete,
         intent: {
-            hosts: hostList(declaration),
+            hosts,
             settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight }),
             ...defined({ joinsFirst }),
         },
@@ -72,5 +82,6 @@ export function intentProperties(name: string, opts: pulumi.CustomResourceOption
         protect: opts.protect ?? (opts.parent as { readonly __protect?: boolean } | undefined)?.__protect,
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
     });
-    return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), ...defined({ intent: own?.intent }) };
+    const intent = own?.first.name === name ? { ...own.intent, ...own.first.intent } : own?.intent;
+    return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), ...defined({ intent }) };
 }

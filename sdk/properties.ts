@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { NODE_FIELDS } from "../provider/inputs/schema";
+import { hasCredentials } from "../provider/model/secrets";
 import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
 import { filesWithSums } from "./files";
@@ -114,11 +115,9 @@ function eachSecret<T extends object>(variables: T): T {
     return Object.fromEntries(given.map(([name, value]) => [name, sdk.secret(value as unknown)])) as T;
 }
 
-/** A login or a signature in an address is as good as a password; other addresses are worth seeing in a preview. */
+/** URLs without credentials are worth seeing in a preview. */
 function secretWithLogin(url: unknown): unknown {
-    return whenKnown(url, (known) =>
-        typeof known === "string" && /^[^/]*\/\/[^/]*@|\?/.test(known) ? sdk.secret(known) : known,
-    );
+    return whenKnown(url, (known) => (typeof known === "string" && hasCredentials(known) ? sdk.secret(known) : known));
 }
 
 type Login = ConnectionArgs | ProxyConnectionArgs;

@@ -1,6 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import type { PoolInputs } from "../provider/model/inputs";
 import type { MkeWorkerNodeArgs } from "./args";
+import { Dependents } from "./dependents";
 import { MkeNode } from "./node";
 import { workerStub } from "./stub";
 
@@ -17,5 +18,6 @@ export class MkeWorkerNode extends MkeNode {
 
     constructor(name: string, args: MkeWorkerNodeArgs, opts?: pulumi.CustomResourceOptions) {
         super(workerStub, "WorkerNode", name, { args, outputs: { apiServer: undefined, pool: undefined } }, opts);
+        Dependents.of(args.cluster, opts)?.add("worker", name, args, opts);
     }
 }

@@ -2,6 +2,7 @@ import { shellWord } from "../basics/shell";
 import { shareAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
 import type { Ticket } from "./bootstrap";
+import type { NodeKind } from "./inputs";
 
 /**
  * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which is stored with the
@@ -32,6 +33,16 @@ export interface ComponentIntent {
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
     readonly ticket?: Ticket;
+    /** Sent only with the first node of a control plane, as a secret, and not in a preview. */
+    readonly dependents?: readonly DeclaredDependent[];
+}
+
+/** A node that the engine starts only after the first node of its control plane. */
+export interface DeclaredDependent {
+    readonly kind: NodeKind;
+    readonly owner: string;
+    /** Some of its inputs, unchecked. Absent if they did not resolve in time. */
+    readonly inputs?: Bag | undefined;
 }
 
 /** A node that the program no longer has, identified by its state or by what the cluster records about it. */

@@ -34,3 +34,8 @@ function secretsIn(value: unknown, isSecret: boolean): string[] {
     if (!isBag(value)) return [];
     return Object.entries(value).flatMap(([name, inner]) => secretsIn(inner, isSecret || SECRET_FIELDS.has(name)));
 }
+
+/** A login or a signature in a URL is as good as a password. */
+export function hasCredentials(url: string): boolean {
+    return /^[^/]*\/\/[^/]*@|\?/.test(url);
+}

@@ -85,7 +85,12 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, lo
         if (warning !== undefined) operation.log.line(warning, "quiet");
         node.progress.origin = mark.origin ?? originOf(plan);
         if (plan.undo === undefined)
-            await carryOut({ ...operation, prefetched: adding.prefetch?.path }, node.run, plan, adding.given);
+            await carryOut(
+                { ...operation, prefetched: adding.prefetch?.pathFor(operation) },
+                node.run,
+                plan,
+                adding.given,
+            );
         else {
             await undoJoin(operation, plan.undo);
             const afresh = await lookAgain(addition(adding), locked);

@@ -1,4 +1,4 @@
-import { adviceOnDeadControllers, blocksJoin, guardOf, predecessorsOf } from "../decide/plans/predecessors";
+import { blockingPredecessors, removableOf, withPredecessorAdvice } from "../decide/plans/predecessors";
 import { isRefusal } from "../decide/plans/refusal";
 import { tracesOf } from "../decide/state/dead";
 import type { DepartingNode } from "../model/intent";
@@ -37,19 +37,10 @@ export async function removeAfterDeadSiblings<P extends Passing & { readonly kin
                 return plan;
 
             const succession = { ...successionOf(session, seen, component), lifecycle: outs.lifecycle ?? {} };
-            const removable = predecessorsOf(succession, cluster)
-                .flatMap((one) => (one.isPermitted && guardOf(one.node) === undefined ? [one.node] : []))
-                .filter((one) => blocksJoin(one, outs.nodeName, cluster, succession.records));
-            const dead = removable.filter(({ host }) => !tried.includes(host));
+            const blocking = blockingPredecessors(succession, outs.nodeName, cluster);
+            const dead = removableOf(blocking, tried);
             if (dead.length > 0) return { kind: "dead-first", dead, lookAgain: false };
-            if (!isRefusal(plan)) return plan;
-
-            const [alive] = removable;
-            const more =
-                alive === undefined
-                    ? adviceOnDeadControllers(succession, cluster)
-                    : `${alive.host} responds to SSH; to have it removed as dead, power it off.`;
-            return { ...plan, advice: `${plan.advice ?? ""} ${more ?? ""}`.trim() };
+            return isRefusal(plan) ? withPredecessorAdvice(plan, succession, { cluster, blocking, tried }) : plan;
         },
         act: async ({ situation, plan }, locked) => {
             if (!isDeadFirst(plan)) return work.act({ situation, plan }, locked);

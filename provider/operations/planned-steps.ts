@@ -17,7 +17,8 @@ import type { Session } from "./session";
 import { operationOf, withHost } from "./under-lock";
 import { NO_LOCK } from "../lock/no-lock";
 import type { UpgradePlan } from "./decide-upgrade";
-import { prepareUpgrade, upgradeNode } from "../pipelines/upgrade-node";
+import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
+import { upgradeNode } from "../pipelines/upgrade-node";
 
 export type Plan = AddOnHost | UpdatePlan | UpgradePlan | RemovePlan | EndOfCluster;
 
@@ -50,7 +51,7 @@ function stepsOf(operation: Operation, context: PlanContext, plan: Plan): Steps<
         case "repair":
             return on(host, step(updateNode, plan));
         case "upgrade":
-            return on(host, [step(prepareUpgrade, plan, []), step(upgradeNode, plan)]);
+            return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(upgradeNode, plan)]);
         case "rebuild":
             return [
                 stepsOf(operation, context, plan.removal),

@@ -1,53 +1,125 @@
-import type { Host } from "../adapters/host";
+import { isDeepStrictEqual } from "node:util";
+import { bothEnd } from "../basics/both-end";
 import { reasonOf } from "../basics/errors";
-import type { Log } from "../basics/log";
+import { Queue } from "../basics/queue";
 import { inputsOnHost } from "../decide/host/layout";
-import { preflightFor, preflightProblems } from "../decide/host/preflight";
-import { prefetchBinary } from "../stages/files/prefetch-binary";
+import { isUnclaimed, wantsBinaryEarly } from "../decide/plans/dependents";
+import { shareAddress } from "../model/addresses";
+import type { NodeInputs } from "../model/inputs";
+import { withJoinVersion } from "../model/upgrade";
+import { prefetchBinary, type Prefetching } from "../stages/files/prefetch-binary";
+import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
+import type { Machine } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
 import type { AddOnHost } from "./decide";
-import type { Session } from "./session";
+import { inputsOfDependent, openDependent } from "./dependents";
+import { logOf, type Node, type Session } from "./session";
 import type { Decided } from "./settled";
 
-/** Controllers join one at a time. If several are queued, each receives its binary first, in parallel and without the lock. */
+type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
+
+/** Controllers join one at a time, and workers after them. Their binaries are copied up front, in parallel and without the lock. */
 export class Prefetch {
-    private file: { readonly path: string; readonly target: Host; readonly log: Log } | undefined;
+    private toDependents: Promise<void> | undefined;
 
-    get path(): string | undefined {
-        return this.file?.path;
+    private constructor(private readonly node: Node) {}
+
+    /** Runs a create or an update. No copy outlives it, and files that will not be used are removed. */
+    static async during<T>(node: Node, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
+        const { inputs, run } = node;
+        const prefetch = new Prefetch(node);
+        const unused = [inputs.owner];
+        const { status = "joining" } = node.state;
+        if (inputs.role !== "worker" && status === "joining") run.addingControllers.add(inputs);
+        try {
+            return await action(prefetch);
+        } catch (error) {
+            unused.push(...run.dependents.of(inputs.owner).map(({ owner }) => owner));
+            throw error;
+        } finally {
+            run.addingControllers.delete(inputs);
+            await prefetch.toDependents;
+            await Promise.all(unused.map((owner) => prefetch.discard(owner)));
+        }
     }
 
-    async start(session: Session, { situation, plan }: Decided<AddOnHost>): Promise<void> {
-        if (this.file !== undefined || !isWorthwhile(session, plan)) return;
-        const { log, cluster } = session;
+    /** The file that was copied for this node, unless its machine or its source turned out to be another. */
+    pathFor({ inputs, hostFacts }: Pick<Machine, "inputs" | "hostFacts">): string | undefined {
+        const file = this.node.run.prefetched.get(inputs.owner);
+        const isSame = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
+        return isSame ? file.path : undefined;
+    }
+
+    /** A controller that joins alone keeps no other waiting, so it receives nothing until all its checks have passed. */
+    async beforeJoin(session: Session, { situation, plan }: Decided<AddOnHost>): Promise<void> {
+        const { log, cluster, run } = session;
         const { host: hostFacts } = plan;
-        const target = session.target.onMachine({ machineId: hostFacts.machineId });
         const inputs = inputsOnHost(session.inputs, hostFacts);
-        const path = await prefetchBinary({ inputs, log, cluster, target, hostFacts, clusterFacts: situation.cluster });
-        if (path !== undefined) this.file = { path, target, log };
+        const source = helperBinary(session);
+        const joins = inputs.role !== "worker" && plan.steps.kind === "join" && plan.undo === undefined;
+        if (!joins || run.prefetched.has(inputs.owner) || !wantsBinaryEarly(hostFacts, inputs, source.version)) return;
+        const access = { cluster, clusterFacts: situation.cluster };
+        if (this.supplyDependents(source, access) === 0 && !isQueued(session)) return;
+        const target = session.target.onMachine({ machineId: hostFacts.machineId });
+        await this.copy({ ...access, inputs, log, target, hostFacts }, source);
     }
 
-    /** Removes the file if the join did not use it. */
-    async discard(): Promise<void> {
-        if (this.file === undefined) return;
-        const { path, target, log } = this.file;
-        await target
-            .removeFiles([path], commandDeadline())
-            .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
+    /** Starts copying to the dependents that are not in the cluster, and returns their number. */
+    supplyDependents(source: BinarySource, access: ClusterAccess = {}): number {
+        if (this.toDependents !== undefined) return 0;
+        const { inputs: own, run } = this.node;
+        const { members = [], nodes = [] } = access.clusterFacts ?? {};
+        const joined = [
+            ...members.flatMap(({ peerHosts }) => peerHosts),
+            ...nodes.flatMap(({ addresses }) => addresses),
+        ];
+        const joining = run.dependents
+            .claim(own.owner, "join")
+            .map((dependent) => inputsOfDependent(dependent, own))
+            .flatMap((inputs) => ("skipped" in inputs || shareAddress([inputs.host], joined) ? [] : [inputs]));
+        const queue = new Queue(PARALLEL_COPIES);
+        this.toDependents = bothEnd(...joining.map((inputs) => queue.run(() => this.supply(inputs, source, access))));
+        return joining.length;
+    }
+
+    /** Never fails: the controller's result must reach the state, and the dependent's own join reports what is wrong. */
+    private async supply(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
+        try {
+            const machine = await openDependent(withJoinVersion(inputs, source.version));
+            if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
+            if (wantsBinaryEarly(machine.hostFacts, machine.inputs, source.version))
+                await this.copy({ ...access, ...machine }, source);
+        } catch (error) {
+            logOf(inputs).line(`k0s was not copied in advance: ${reasonOf(error)}`);
+        }
+    }
+
+    private async copy(receiver: Prefetching, source: BinarySource): Promise<void> {
+        const path = await prefetchBinary(receiver, source);
+        if (path === undefined) return;
+        const { inputs, log, target } = receiver;
+        const { machineId } = receiver.hostFacts;
+        // Not bound to the marker, which the join changes.
+        const remove = (): Promise<void> =>
+            target
+                .onMachine({ machineId })
+                .removeFiles([path], commandDeadline())
+                .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
+        this.node.run.prefetched.set(inputs.owner, { path, machineId, k0s: inputs.k0s, remove });
+    }
+
+    private async discard(owner: string): Promise<void> {
+        const { prefetched } = this.node.run;
+        const file = prefetched.get(owner);
+        prefetched.delete(owner);
+        await file?.remove();
     }
 }
 
-function isWorthwhile({ inputs, run, cluster }: Session, { steps, undo, host }: AddOnHost): boolean {
-    const { k0sVersion } = cluster.helperFacts;
-    const { version = k0sVersion } = inputs.k0s;
+/** Another controller of this cluster is being added by this run. */
+function isQueued({ inputs, run }: Session): boolean {
     const listed = new Set(inputs.cluster.controllers.map((one) => one.host));
-    const others = [...run.addingControllers].filter((other) => other.host !== inputs.host);
-    const isQueued =
-        inputs.role !== "worker" &&
-        others.some((other) => other.cluster.controllers.some((one) => listed.has(one.host)));
-    const needsBinary = steps.kind === "join" && undo === undefined && host.binary?.version !== version;
-    const isFit =
-        version === k0sVersion && preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
-    // `beforeAdd` promises to run before any change, and may prepare the directory or the network.
-    return isQueued && needsBinary && isFit && inputs.hooks.beforeAdd.length === 0;
+    return [...run.addingControllers].some(
+        (other) => other.host !== inputs.host && other.cluster.controllers.some((one) => listed.has(one.host)),
+    );
 }

@@ -2,13 +2,13 @@ import { defined } from "../basics/defined";
 import { RefusedError } from "../basics/errors";
 import { removedIn } from "../cluster/removed-controllers";
 import {
-    adviceOnDeadControllers,
-    blocksJoin,
-    guardOf,
+    blockingPredecessors,
     permissionAdvice,
     predecessorsOf,
+    removableOf,
     type Succession,
     withoutNodes,
+    withPredecessorAdvice,
 } from "../decide/plans/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { livenessOf, tracesOf } from "../decide/state/dead";
@@ -30,7 +30,6 @@ import { removeDead } from "./remove-dead";
 import type { Session } from "./session";
 import type { Decided } from "./settled";
 import { onHost, operationOf, type LockedSession } from "./under-lock";
-import { Prefetch } from "./prefetch";
 
 type SuccessorPlan = AddOnHost & {
     readonly succession: Succession;
@@ -38,27 +37,17 @@ type SuccessorPlan = AddOnHost & {
     readonly blocking: readonly DepartingNode[];
 };
 
-/** Adds a node. If dead predecessors block its join, checks the new host, removes them, and starts over (safety.md 25). */
-export async function addAsSuccessor(adding: Addition): Promise<Added> {
-    const { inputs, run } = adding.node;
-    const prefetch = new Prefetch();
-    if (inputs.role !== "worker") run.addingControllers.add(inputs);
-    try {
-        return await addAfter({ ...adding, prefetch }, []);
-    } finally {
-        run.addingControllers.delete(inputs);
-        await prefetch.discard();
-    }
-}
-
-/** `tried`: hosts whose removal has already been attempted. */
-function addAfter(adding: Addition, tried: readonly string[]): Promise<Added> {
+/**
+ * Adds a node. If dead predecessors block its join, checks the new host, removes them, and starts over (safety.md 25).
+ * `tried`: hosts whose removal has already been attempted.
+ */
+export function addAsSuccessor(adding: Addition, tried: readonly string[] = []): Promise<Added> {
     const node = { ...adding.node, inputs: adding.node.run.program.withRoomToReplace(adding.node.inputs) };
     const own = { ...adding, node };
     return attempt<SuccessorPlan, Added>(node, {
         ...addition(own),
         decide: (session, seen) => decide(own, session, seen, tried),
-        prepare: async (session, decided) => adding.prefetch?.start(session, decided),
+        prepare: async (session, decided) => adding.prefetch?.beforeJoin(session, decided),
         act: async (decided, locked) => {
             const { situation, plan } = decided;
             if (plan.steps.kind !== "join") return addition(own).act(decided, locked);
@@ -75,7 +64,7 @@ function addAfter(adding: Addition, tried: readonly string[]): Promise<Added> {
                     );
                     await removeDead(locked.session, dead, removalInputs(locked.session, situation, dead));
                 }
-                return addAfter(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
+                return addAsSuccessor(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
             });
         },
     });
@@ -84,12 +73,8 @@ function addAfter(adding: Addition, tried: readonly string[]): Promise<Added> {
 function decide(adding: Addition, session: Session, seen: Seen, tried: readonly string[]): SuccessorPlan | Refusal {
     const { cluster, nodeName } = seen.situation;
     const succession = successionOf(session, seen);
-    const inTheWay = predecessorsOf(succession, cluster).filter(({ node }) =>
-        blocksJoin(node, nodeName, cluster, succession.records),
-    );
-    const blocking = inTheWay
-        .filter(({ node, isPermitted }) => isPermitted && guardOf(node) === undefined && !tried.includes(node.host))
-        .map(({ node }) => node);
+    const inTheWay = blockingPredecessors(succession, nodeName, cluster);
+    const blocking = removableOf(inTheWay, tried);
     const situation = { ...seen.situation, cluster: withoutNodes(cluster, blocking) };
     const plan = addition(adding).decide(session, { ...seen, situation }) as AddOnHost | Refusal;
     if (!isRefusal(plan)) {
@@ -98,16 +83,7 @@ function decide(adding: Addition, session: Session, seen: Seen, tried: readonly 
         return decide(adding, session, seen, [...tried, ...blocking.map(({ host }) => host)]);
     }
     if (plan.stands === true || (plan.topic !== "quorum" && plan.topic !== "name-taken")) return plan;
-
-    const alive = inTheWay.find(({ node }) => tried.includes(node.host));
-    const unpermitted = inTheWay.filter(({ isPermitted }) => !isPermitted).map(({ node }) => node);
-    const forWorker = unpermitted.length > 0 ? permissionAdvice(unpermitted, succession) : undefined;
-    const forDead = succession.kind === "worker" ? forWorker : adviceOnDeadControllers(succession, situation.cluster);
-    const more =
-        alive === undefined
-            ? forDead
-            : `${alive.node.host} responds to SSH; to have it replaced as dead, power it off.`;
-    return more === undefined ? plan : { ...plan, advice: `${plan.advice ?? ""} ${more}`.trim() };
+    return withPredecessorAdvice(plan, succession, { cluster: situation.cluster, blocking: inTheWay, tried });
 }
 
 export function successionOf(

@@ -13,6 +13,7 @@ import { decideUpdate, type UpdatePlan } from "./decide-update";
 import { foundHalfMade, foundIn, keyToKnow } from "./found";
 import { mayResetAlone } from "./lone-controller";
 import type { Situation } from "./look";
+import { Prefetch } from "./prefetch";
 import { nameAgain, rebuildNode } from "./rebuild";
 import { repair } from "./repair";
 import { logOf, type Node, type Session } from "./session";
@@ -47,10 +48,11 @@ async function reconcile(run: Run, id: string, olds: NodeOutputs, given: GivenIn
         new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
     const adding = finishing(node, olds, failed);
     try {
-        const found =
+        const found = await Prefetch.during(node, async (prefetch) =>
             olds.status === "joining"
-                ? (await addAsSuccessor(adding)).found
-                : await attempt(node, bringingInLine(node, olds, adding));
+                ? (await addAsSuccessor({ ...adding, prefetch })).found
+                : attempt(node, bringingInLine(node, olds, { ...adding, prefetch })),
+        );
         const { origin: made } = found;
         return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
     } catch (error) {

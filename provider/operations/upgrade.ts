@@ -4,7 +4,8 @@ import { WOBBLE_MS } from "../decide/state/cluster-health";
 import { mostAway } from "../decide/state/pool";
 import { NO_LOCK } from "../lock/no-lock";
 import { type NodeInputs, type PoolInputs, kindOf } from "../model/inputs";
-import { prepareUpgrade, upgradeNode } from "../pipelines/upgrade-node";
+import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../pipelines/prepare-upgrade";
+import { upgradeNode } from "../pipelines/upgrade-node";
 import { recordResource } from "../stages/membership/record-resource";
 import type { HostOperation } from "../stages/operation";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
@@ -12,9 +13,10 @@ import { controllers } from "./add-node";
 import { attempt, withoutLock } from "./attempt";
 import { knowledgeOf } from "./decide";
 import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
+import { dependentUpgrades } from "./dependents";
 import { foundReady } from "./found";
 import { look } from "./look";
-import type { Node } from "./session";
+import type { Node, Session } from "./session";
 import { type Decided, settled, type Passing } from "./settled";
 import { onHost, operationOf, type LockedSession } from "./under-lock";
 import type { UpdatePlan } from "./decide-update";
@@ -38,7 +40,7 @@ interface NotDue {
 
 export type UpgradeOutcome = { readonly upgraded: FoundOutputs } | { readonly deferred: string };
 
-/** Checks the node and stages the binary. */
+/** Checks the node and stages the binary. The first controller does so for the nodes that wait for it, too. */
 export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDue> {
     return withoutLock<Prepared | NotDue>(node, async (session) => {
         const decided = await settled(
@@ -55,13 +57,22 @@ export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDu
         if (plan.kind === "refuse" && plan.topic === "upgrade-refused") return { refused: plan };
         if (plan.kind !== "upgrade") return { done: { version: situation.host?.binary?.version } };
         const operation = upgradeOperation(node, olds, { plan, situation }, { session, held: NO_LOCK });
-        await prepareUpgrade(operation, plan, plan.isFirst ? controllers(operation, node.run) : []);
+        await prepareUpgrade(operation, plan, plan.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS);
         if (operation.kind === "controller") return { done: { group: "controllers", limit: 1 } };
         const { pool = DEFAULT_POOL } = node.inputs;
         return {
             done: { group: `pool ${pool.name}`, limit: mostAway(pool, situation.nodeName, situation.cluster.nodes) },
         };
     });
+}
+
+async function otherHosts(session: Session, operation: HostOperation): Promise<OtherHosts> {
+    const dependents = await dependentUpgrades(session);
+    const covered = new Set(dependents.map(({ machine }) => machine.inputs.host));
+    return {
+        dependents,
+        controllers: controllers(operation, session.run).filter(({ address }) => !covered.has(address)),
+    };
 }
 
 /** Upgrades a prepared node under its lock, unless something blocks it. */

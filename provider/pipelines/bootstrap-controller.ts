@@ -18,12 +18,16 @@ import { startService } from "../stages/service/install-service";
 import { stopService } from "../stages/service/reset-host";
 import { pipeline, Result, step } from "./pipeline";
 
-/**
- * Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). `confirm` repeats the
- * decision before the service is installed, because from then on a reboot would start it.
- */
+/** A dry run has neither. */
+interface Callbacks {
+    /** Repeats the decision before the service is installed, because from then on a reboot would start it. */
+    readonly confirm?: () => Promise<void>;
+    readonly onStarted?: () => void;
+}
+
+/** Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). */
 export const bootstrapController = pipeline(
-    ({ hostFacts, version, keepsRunning }: Founder, confirm: () => Promise<void>) => {
+    ({ hostFacts, version, keepsRunning }: Founder, { confirm, onStarted }: Callbacks) => {
         const clusterId = new Result(NO_CLUSTER_YET);
         return [
             !keepsRunning && [
@@ -41,6 +45,7 @@ export const bootstrapController = pipeline(
                 installFirstService,
                 step(giveOwners, { files: [], directories: [], orphans: [] }),
                 startService,
+                onStarted,
             ],
             clusterId.from(waitForCluster),
             sealService,

@@ -1,9 +1,8 @@
-import type { HostView } from "../adapters/host";
 import { MkeError } from "../basics/errors";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { isContainerdDropIn } from "../model/upgrade";
-import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-versions";
-import { checkFiles, dropFiles, putFiles } from "../stages/files/program-files";
+import { checkVersions } from "../stages/checks/check-versions";
+import { dropFiles, putFiles } from "../stages/files/program-files";
 import { relabelSelinux } from "../stages/files/label-selinux";
 import { backUpBefore } from "../stages/membership/backup";
 import { moveLeadership } from "../stages/membership/leave-etcd";
@@ -11,8 +10,7 @@ import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { stretchLock } from "../stages/prove-lock";
 import { ownMember, requireRestartable, restartReinstalled, waitForKubelet } from "../stages/service/reinstall-service";
-import { stageUpgrade, swapBinary } from "../stages/upgrade/binary";
-import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
+import { swapBinary } from "../stages/upgrade/binary";
 import { completeUpgrade, recordUpgrade, verifyVersion } from "../stages/upgrade/progress";
 import { drain, whileUnavailable } from "./drain";
 import { around, on, pipeline, step } from "./pipeline";
@@ -21,18 +19,6 @@ import { type Changes, type NodeUpdate, updateNode } from "./update-node";
 
 /** An upgrade, and the other changes of the same run. */
 export type NodeUpgrade = Upgrade & NodeUpdate;
-
-/** Runs without a lock, on all nodes in parallel, and does not affect the running k0s. */
-export const prepareUpgrade = pipeline(
-    (_: HostOperation, plan: NodeUpgrade, controllers: readonly HostView[]) =>
-        plan.restart && [
-            refuseWhileVersionsMove,
-            step(checkCompatibility, plan, controllers),
-            plan.changes.files && checkFiles,
-            step(stageUpgrade, plan),
-            step(validateSettings, plan),
-        ],
-);
 
 /** Restarts one node with the staged binary and proves its health (safety.md 26). */
 export const upgradeNode = pipeline(({ kind }: HostOperation, plan: NodeUpgrade) => [

@@ -11,6 +11,15 @@ import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 import { Rollout } from "./rollout";
+import { KnownDependents } from "./dependents";
+
+/** A k0s binary that was copied to a host ahead of its join. */
+interface PrefetchedBinary {
+    readonly path: string;
+    readonly machineId: string;
+    readonly k0s: NodeInputs["k0s"];
+    readonly remove: () => Promise<void>;
+}
 
 /**
  * What one process remembers from one operation to the next. Pulumi starts a process for each of its commands, so all of this is
@@ -22,6 +31,9 @@ export class Run {
     readonly tokens = new Tokens();
     readonly permissions = new Permissions();
     readonly program = new Program();
+    readonly dependents = new KnownDependents();
+    /** By the owner of the node that will install it. */
+    readonly prefetched = new Map<string, PrefetchedBinary>();
     readonly silent = new SilentHosts();
     readonly beside = new Beside();
     private readonly rollouts = new Map<string | undefined, Rollout>();

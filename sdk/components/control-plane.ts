@@ -3,6 +3,7 @@ import { defined } from "../../provider/basics/defined";
 import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
+import { Dependents } from "../dependents";
 import { getKubeconfigOutput } from "../functions";
 import { declareIntent, declareTicket } from "../intent";
 import { refuseSkippedRemoval } from "../options";
@@ -88,8 +89,11 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // In place a machine waits for the nodes before it, which have to know all addresses.
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
+        const dependents = new Dependents();
+        for (const place of places.slice(1))
+            dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });
         declareIntent(this, {
-            ...{ name, places, opts, settings: shared },
+            ...{ name, places, opts, dependents, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
@@ -113,6 +117,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = onceAllAreThere(cluster, [...nodes.values()]);
+        if (bootstrap || args.upgrade !== undefined) dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = driftOf(this.nodes);
     }

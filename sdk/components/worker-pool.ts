@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import type { MkeWorkerNodeArgs } from "../args";
+import { Dependents } from "../dependents";
 import { declareIntent } from "../intent";
 import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
@@ -42,6 +43,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         const places = placesIn(name, hosts).map((place) =>
             withMachine(place, machine, { parent: this, dependsOn: [] }),
         );
+        Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
         declareIntent(this, { name, places, opts, settings: shared });
         const nodes = places.map(({ key, name: child, opts: own, ...inputs }): [string, MkeWorkerNode] => {
             const nodeArgs = { ...shared, ...pool, ...inputs };

@@ -27,12 +27,15 @@ export interface UpgradeSituation {
     readonly inProgress: readonly string[];
 }
 
-export interface Upgrade {
-    readonly kind: "upgrade";
+export interface VersionChange {
     readonly from: string;
     readonly to: string;
     /** The binary that the service runs. */
     readonly binary: string;
+}
+
+export interface Upgrade extends VersionChange {
+    readonly kind: "upgrade";
     /** False if an interrupted run has already started the target version. */
     readonly restart: boolean;
     readonly drain: boolean;
@@ -49,7 +52,7 @@ const KUBELET_SKEW = 3;
 export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | undefined {
     const { target: to, host, cluster, inputs } = situation;
     const running = host.status.state === "answers" ? host.status.version : undefined;
-    const from = running ?? host.binary?.version;
+    const from = installedVersion(host);
     const binary = host.units[kindOf(inputs.role)]?.args[0];
     if (from === undefined || binary === undefined || !isDue(situation, from)) return undefined;
     const problem = upgradeProblem(situation, from);
@@ -61,6 +64,11 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
         isFirst: inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to),
         blockers: restart ? blockersOf(situation) : [],
     };
+}
+
+/** The version that runs, or else the one that would start. */
+export function installedVersion({ status, binary }: HostFacts): string | undefined {
+    return status.state === "answers" ? status.version : binary?.version;
 }
 
 function resumes({ host }: UpgradeSituation): boolean {

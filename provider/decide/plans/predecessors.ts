@@ -14,6 +14,7 @@ import { hasHeartbeat } from "../state/alive";
 import { tracesOf } from "../state/dead";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { leaveWasOurs } from "../state/etcd-verdict";
+import type { Refusal } from "./refusal";
 
 /** A node that is about to join, and what the current program asks for. */
 export interface Succession {
@@ -115,6 +116,40 @@ export function blocksJoin(
     return member !== undefined || isHalfRemoved;
 }
 
+/** The predecessors that block the operation on the Node of this name. */
+export function blockingPredecessors(succession: Succession, nodeName: string, cluster: ClusterFacts): Predecessor[] {
+    return predecessorsOf(succession, cluster).filter(({ node }) =>
+        blocksJoin(node, nodeName, cluster, succession.records),
+    );
+}
+
+/** Those that may be removed first. `tried`: hosts whose removal has already been attempted. */
+export function removableOf(blocking: readonly Predecessor[], tried: readonly string[]): DepartingNode[] {
+    return blocking
+        .filter(({ node, isPermitted }) => isPermitted && guardOf(node) === undefined && !tried.includes(node.host))
+        .map(({ node }) => node);
+}
+
+/** Adds to a refusal how to get the blocking predecessors out of the way. */
+export function withPredecessorAdvice(
+    refusal: Refusal,
+    succession: Succession,
+    {
+        cluster,
+        blocking,
+        tried,
+    }: { readonly cluster: ClusterFacts; readonly blocking: readonly Predecessor[]; readonly tried: readonly string[] },
+): Refusal {
+    const adding = (more: string | undefined): Refusal =>
+        more === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${more}`.trim() };
+    const alive = blocking.find(({ node }) => tried.includes(node.host));
+    if (alive !== undefined)
+        return adding(`${alive.node.host} responds to SSH; to have it removed as dead, power it off.`);
+    if (succession.kind === "controller") return adding(adviceOnDeadControllers(succession, cluster));
+    const unpermitted = blocking.filter(({ isPermitted }) => !isPermitted).map(({ node }) => node);
+    return unpermitted.length === 0 ? refusal : adding(permissionAdvice(unpermitted, succession));
+}
+
 /** The cluster as it will be once these nodes are removed. */
 export function withoutNodes(cluster: ClusterFacts, departing: readonly DepartingNode[]): ClusterFacts {
     const ids = departing.flatMap(({ memberId }) => memberIdIn(memberId) ?? []);
@@ -133,7 +168,7 @@ export function withoutNodes(cluster: ClusterFacts, departing: readonly Departin
 }
 
 /** What lets a join proceed that unhealthy controllers block; undefined if none of them belongs to this stack. */
-export function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts): string | undefined {
+function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts): string | undefined {
     const unhealthy = cluster.members
         .filter(({ health }) => health !== "healthy")
         .flatMap(({ peerHosts }) => peerHosts);

@@ -14,6 +14,7 @@ import { shellWord } from "../../basics/shell";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import type { Founder } from "../../stages/service/first-controller";
 import type { Addition } from "../add-node";
+import type { Prefetch } from "../prefetch";
 import { refusedBy } from "../refused";
 import { type Node, openTarget, probeTarget } from "../session";
 import { survey } from "./survey";
@@ -30,7 +31,11 @@ const MARKER_AS_LOCK: Founder["held"] = {
  * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.
  * Returns undefined if the node has to join an existing cluster instead.
  */
-export async function bootstrapWith(ticket: Ticket, node: Node): Promise<Addition["mark"] | undefined> {
+export async function bootstrapWith(
+    ticket: Ticket,
+    node: Node,
+    prefetch: Prefetch,
+): Promise<Addition["mark"] | undefined> {
     if (ticket.id === NO_TICKET) return undefined;
     const { inputs, run } = node;
     const target = openTarget(node);
@@ -49,11 +54,18 @@ export async function bootstrapWith(ticket: Ticket, node: Node): Promise<Additio
         return undefined;
     }
     const founder = founderOf(target, inputs, plan);
-    await bootstrapController(founder, async () => {
+    const confirm = async (): Promise<void> => {
         const again = await decide();
         if (again.kind === "bootstrap") return;
         throw refusedBy({ ...(isRefusal(again) ? again : refuseBootstrap([again.why])), begun: true }, inputs.host);
-    });
+    };
+    const binary = {
+        host: founder.target,
+        path: founder.inputs.k0s.installPath,
+        version: plan.version,
+        arch: host.arch,
+    };
+    await bootstrapController(founder, { confirm, onStarted: () => prefetch.supplyDependents(binary) });
     run.tokens.remember({ token: ticket.id });
     return { token: ticket.id, installedBinary: founder.progress.installedBinary };
 }
@@ -91,7 +103,7 @@ export async function dryRunBootstrap(inputs: NodeInputs): Promise<BootstrapDryR
     const target = openTarget({ inputs, state: {} });
     const plan = planBootstrap(await survey(target, inputs), inputs);
     if (plan.kind !== "bootstrap") return plan;
-    return { ...plan, steps: bootstrapController.titles(founderOf(target, inputs, plan), () => Promise.resolve()) };
+    return { ...plan, steps: bootstrapController.titles(founderOf(target, inputs, plan), {}) };
 }
 
 /** Replaces the advice to set `bootstrap`, for a component that has it set. */

@@ -1,11 +1,11 @@
 import { posix } from "node:path";
 import type { Deadline } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
-import type { HostOperation } from "../operation";
+import type { Machine } from "../operation";
 import { answer, stage } from "../stage";
-import { copyFromHelper, putBinary } from "./stage-binary";
+import { type BinarySource, copyFrom, putBinary, type Receiver } from "./stage-binary";
 
-type Prefetching = Pick<HostOperation, "inputs" | "log" | "target" | "hostFacts" | "cluster" | "clusterFacts">;
+export type Prefetching = Receiver & Pick<Machine, "log">;
 
 /** Named like an unfinished upload, so that the next upload or download removes what a killed run left. */
 const NAME = ".pulumi-mke-upload-prefetched";
@@ -14,12 +14,12 @@ const NAME = ".pulumi-mke-upload-prefetched";
 export const prefetchBinary = stage(
     "copying k0s in advance",
     ({ timeouts }) => timeouts.binary,
-    async (operation: Prefetching, deadline: Deadline) => {
+    async (operation: Prefetching, source: BinarySource, deadline: Deadline) => {
         const path = posix.join(posix.dirname(operation.inputs.k0s.installPath), NAME);
         try {
             return answer<string | undefined>(
                 path,
-                await putBinary(operation, path, deadline, () => copyFromHelper(operation, path, deadline)),
+                await putBinary(operation, path, deadline, () => copyFrom(source, operation, path, deadline)),
             );
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;

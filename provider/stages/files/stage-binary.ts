@@ -1,15 +1,20 @@
+import type { Host } from "../../adapters/host";
 import { readShared } from "../../adapters/local/shared-file";
 import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, RefusedError } from "../../basics/errors";
 import { copyLent } from "../../cluster/lent-file";
+import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation, Machine } from "../operation";
 import { openRegistry, type RegistryUser } from "../mke/registry-access";
 import { nothingToDo, type Outcome, stage } from "../stage";
 import { downloadRelease } from "./release-binary";
 
 const STAGE = "staging k0s";
+
+/** How many hosts one operation supplies at a time, so that each copy gets enough bandwidth to meet `timeouts.binary`. */
+export const PARALLEL_COPIES = 10;
 
 /**
  * Puts the k0s program on the host in the wanted version (default: the helper's): already there, else from a local file,
@@ -23,7 +28,9 @@ export const stageBinary = stage(
         const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
         return ensureBinary(operation, wanted, deadline, async (path) => {
             if (prefetched === undefined || (await target.k0sVersion(prefetched, deadline)) !== wanted) {
-                return putBinary(operation, path, deadline, () => copyFromHelper(operation, path, deadline));
+                return putBinary(operation, path, deadline, () =>
+                    copyFrom(helperBinary(operation), operation, path, deadline),
+                );
             }
             await target.moveFile(prefetched, path, deadline);
             return "copied in advance";
@@ -103,12 +110,32 @@ async function putArtifact(operation: Receiver, artifact: string, path: string, 
     return `from ${reference.registry}`;
 }
 
-export async function copyFromHelper(
-    { target, cluster, hostFacts }: Pick<HostOperation, "target" | "cluster" | "hostFacts">,
+export function hasOwnSource({ k0s }: NodeInputs): boolean {
+    return (k0s.localPath ?? k0s.downloadUrl ?? k0s.ociArtifact) !== undefined;
+}
+
+/** A k0s binary on a controller, for nodes whose inputs specify no source. */
+export interface BinarySource {
+    readonly host: Host;
+    readonly path: string;
+    readonly version: string;
+    readonly arch: string;
+}
+
+export function helperBinary({ cluster: { helper, helperFacts } }: Pick<HostOperation, "cluster">): BinarySource {
+    return { host: helper, path: helperFacts.k0sPath, version: helperFacts.k0sVersion, arch: helperFacts.arch };
+}
+
+export async function copyFrom(
+    source: BinarySource,
+    { target, hostFacts }: Receiver,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
-    const { k0sPath, arch, address } = cluster.helperFacts;
+    const {
+        arch,
+        host: { address },
+    } = source;
     if (arch !== hostFacts.arch) {
         throw new RefusedError({
             stage: STAGE,
@@ -117,7 +144,7 @@ export async function copyFromHelper(
             advice: "Set `k0s.downloadUrl` or `k0s.localPath` for this architecture.",
         });
     }
-    await copyLent(cluster.helper, k0sPath, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
+    await copyLent(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         target.putExecutable(path, content, { size, ...defined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;

@@ -1,10 +1,10 @@
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import type { Upgrade } from "../../decide/plans/plan-upgrade";
-import { copyFromHelper, putBinary } from "../files/stage-binary";
+import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
+import { type BinarySource, copyFrom, putBinary } from "../files/stage-binary";
 import { downloadRelease } from "../files/release-binary";
 import type { HostOperation, Machine } from "../operation";
-import { nothingToDo, stage } from "../stage";
+import { answer, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "staging the new k0s";
@@ -17,24 +17,28 @@ export function previousPath(binary: string): string {
     return `${binary}.pulumi-mke-previous`;
 }
 
-/** Puts the target version beside the running binary. It needs no lock, because no service uses that path. */
+/** Puts the target version beside the running binary, and returns it as a source. It needs no lock, because no service uses that path. */
 export const stageUpgrade = stage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
-    async (operation: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
-        const { target } = operation;
+    async (machine: Machine, { binary, to }: VersionChange, source: BinarySource, deadline: Deadline) => {
+        const {
+            target,
+            inputs,
+            hostFacts: { arch },
+        } = machine;
         const staged = stagedPath(binary);
+        const at = (path: string): BinarySource => ({ host: target, path, version: to, arch });
         for (const path of [staged, binary]) {
-            if (await holdsTarget(operation, path, deadline)) return nothingToDo(`${path} is already ${to}`);
+            if (await holdsTarget(machine, path, deadline))
+                return answer(at(path), nothingToDo(`${path} is already ${to}`));
         }
-        const { k0sVersion, arch } = operation.cluster.helperFacts;
-        const canCopy =
-            k0sVersion === to && arch === operation.hostFacts.arch && operation.inputs.k0s.sha256 === undefined;
-        const source = await putBinary(operation, staged, deadline, () =>
-            canCopy ? copyFromHelper(operation, staged, deadline) : downloadRelease(operation, to, staged, deadline),
+        const canCopy = source.version === to && source.arch === arch && inputs.k0s.sha256 === undefined;
+        const origin = await putBinary(machine, staged, deadline, () =>
+            canCopy ? copyFrom(source, machine, staged, deadline) : downloadRelease(machine, to, staged, deadline),
         );
         const found = await target.k0sVersion(staged, deadline);
-        if (found === to) return `${to} ${source}`;
+        if (found === to) return answer(at(staged), `${to} ${origin}`);
         await target.removeFiles([staged], deadline);
         throw new RefusedError({
             stage: STAGE,
@@ -46,11 +50,7 @@ export const stageUpgrade = stage(
     },
 );
 
-async function holdsTarget(
-    { target, inputs: { k0s } }: HostOperation,
-    path: string,
-    deadline: Deadline,
-): Promise<boolean> {
+async function holdsTarget({ target, inputs: { k0s } }: Machine, path: string, deadline: Deadline): Promise<boolean> {
     if (k0s.sha256 !== undefined && (await target.sha256(path, deadline)) !== k0s.sha256) return false;
     return (await target.k0sVersion(path, deadline)) === k0s.version;
 }

@@ -5,13 +5,19 @@ import { DROP_INS } from "../../adapters/k0s/containerd-config";
 import { argumentsIn, unitPath } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
-import type { Upgrade } from "../../decide/plans/plan-upgrade";
+import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";
 import { runsWorker } from "../../decide/state/role";
 import type { HostFacts } from "../../model/host";
-import { crossesMinor, dropInProblem, isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
+import {
+    crossesMinor,
+    dropInProblem,
+    isContainerdDropIn,
+    movesToContainerd2,
+    upgradePathProblem,
+} from "../../model/upgrade";
 import { readShared } from "../../adapters/local/shared-file";
-import type { HostOperation } from "../operation";
+import type { Machine } from "../operation";
 import { NOTHING_WRONG } from "../service/plan-reinstall";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -22,14 +28,15 @@ const CHECKING = "checking compatibility";
 const VALIDATING = "validating the settings";
 const PEER_TIMEOUT = 10_000;
 
-/** Known host requirements of the target version. The first controller also checks the others, whose updates come later. */
+/** Known host requirements of the target version. They are also checked on `controllers`. */
 export const checkCompatibility = stage(
     CHECKING,
     CHECK_SECONDS,
-    async (operation: HostOperation, upgrade: Upgrade, controllers: readonly HostView[], deadline: Deadline) => {
+    async (operation: Machine, upgrade: VersionChange, controllers: readonly HostView[], deadline: Deadline) => {
         const { target, hostFacts } = operation;
-        const peers = upgrade.isFirst ? controllers.filter(({ address }) => address !== target.address) : [];
+        const peers = controllers.filter(({ address }) => address !== target.address);
         const problems = await Promise.all([
+            Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to) ?? []),
             programFileProblems(operation, upgrade),
             hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
             ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
@@ -39,15 +46,15 @@ export const checkCompatibility = stage(
             stage: CHECKING,
             host: target.address,
             what: problems.flat().join("; "),
-            advice: "k0s was not restarted.",
+            advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
             topic: "upgrade-refused",
         });
     },
 );
 
 async function peerProblems(
-    operation: HostOperation,
-    upgrade: Upgrade,
+    operation: Machine,
+    upgrade: VersionChange,
     peer: HostView,
     deadline: Deadline,
 ): Promise<string[]> {
@@ -69,8 +76,8 @@ async function peerProblems(
 }
 
 async function hostProblems(
-    { inputs }: HostOperation,
-    { from, to }: Upgrade,
+    { inputs }: Machine,
+    { from, to }: VersionChange,
     { host, facts }: { readonly host: Host; readonly facts: HostFacts },
     deadline: Deadline,
 ): Promise<string[]> {
@@ -93,7 +100,7 @@ async function hostProblems(
     return (await Promise.all(problems)).flat();
 }
 
-async function programFileProblems({ inputs }: HostOperation, { from, to }: Upgrade): Promise<string[]> {
+async function programFileProblems({ inputs }: Machine, { from, to }: VersionChange): Promise<string[]> {
     if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
     const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));
     const problems = dropIns.map(async ([path, { source, content = "" }]) => {
@@ -107,7 +114,7 @@ async function programFileProblems({ inputs }: HostOperation, { from, to }: Upgr
 export const validateSettings = stage(
     VALIDATING,
     CHECK_SECONDS,
-    async (operation: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
+    async (operation: Machine, { binary, to }: VersionChange, deadline: Deadline) => {
         const {
             target,
             kind,

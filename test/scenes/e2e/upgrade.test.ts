@@ -37,6 +37,31 @@ describeEngine("a rolling upgrade of components", (start) => {
         assert.deepEqual((await engine.up(program(scene, NEXT_PATCH))).changes, { same: 8 });
         await assert.rejects(engine.preview(program(scene, K0S_VERSION)), /is a downgrade/);
     });
+
+    it("checks a worker before the controllers, and warns about one whose address waits for them @long", async () => {
+        const scene = await start(["c2", "c3", ...WORKERS]);
+        const { sim, engine } = scene;
+        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        const controllers = ["c1", "c2", "c3"].map((name) => sim.find(name).address);
+        const withPool =
+            (version: string, workerBinary = version): PulumiFn =>
+            () => {
+                const shared = { connection: sim.connectionArgs("c1"), ...upgradeTo(sim, version) };
+                const { cluster, members } = new MkeControlPlane("cp", { ...shared, hosts: controllers });
+                const hosts = { early: sim.find("w1").address, late: members.apply(() => sim.find("w2").address) };
+                const k0s = { ...upgradeTo(sim, workerBinary).k0s, version };
+                new MkeWorkerPool("pool", { ...shared, cluster, hosts, k0s });
+                return Promise.resolve();
+            };
+        await engine.up(withPool(K0S_VERSION));
+        await assert.rejects(engine.up(withPool(NEXT_PATCH, K0S_VERSION)), /pool-early: cannot be upgraded/);
+        assert.deepEqual(sim.events.filter(isRestart), []);
+        assert.match(engine.output.join(""), /pool-late: warning: not checked before the controllers/);
+
+        await engine.up(withPool(NEXT_PATCH));
+        assert.deepEqual(sim.hosts.map(runningVersion), Array<string>(5).fill(NEXT_PATCH));
+        assert.doesNotMatch(JSON.stringify(await engine.state()), /"dependents"/);
+    });
 });
 
 function program({ sim }: Scene, version: string): PulumiFn {

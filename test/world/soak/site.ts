@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
+import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { JOIN_GUARD_PATH } from "../../../provider/adapters/k0s/join-guard";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import type { HostMarker } from "../../../provider/model/host";
@@ -13,10 +13,14 @@ import { type Outcome, Stack } from "./stack";
 
 export const TICKET = "cp-bootstrap";
 const MACHINES = ["c1", "c2", "c3", "c4", "c5", "c6"];
+const WORKERS = ["w1", "w2"];
 const SETTLE_SECONDS = 120;
 
 export interface SiteProgram extends Partial<Omit<MkeControlPlaneArgs, "hosts">> {
     readonly stack?: Stack;
+    /** Hosts of a pool that shares `k0s` and `upgrade` with the control plane. */
+    readonly workers?: readonly string[];
+    readonly pool?: Partial<MkeWorkerPoolArgs>;
     /** Keys of the hosts; default: their names. */
     readonly keys?: readonly string[];
     /** As `--target`, in a stack that has no other resources. */
@@ -36,6 +40,7 @@ export class Site {
         const sim = await startSimulation({ speed: 1, wobble: false, seed });
         try {
             MACHINES.forEach((name, at) => sim.host(name, { address: `10.91.0.${11 + at}` }));
+            WORKERS.forEach((name, at) => sim.host(name, { address: `10.91.0.${21 + at}` }));
             publishRelease(sim, K0S_VERSION);
             return await action(new Site(sim, new Stack("stack", await sim.anotherBastion(), [])));
         } finally {
@@ -50,19 +55,25 @@ export class Site {
     /** `pulumi up`. Returns its errors, or "". */
     async tryUp(
         hosts: readonly string[],
-        { stack = this.stack, keys = hosts, only, ...args }: SiteProgram = {},
+        { stack = this.stack, keys = hosts, only, workers = [], pool, ...args }: SiteProgram = {},
     ): Promise<string> {
         const { sim } = this;
         const { program, dependencies } = await register(stack.name, () => {
-            const { nodes } = new MkeControlPlane("cp", {
-                hosts: Object.fromEntries(hosts.map((name, at) => [keys[at] ?? name, sim.find(name).address])),
+            const shared = {
                 connection: { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } },
-                bootstrap: true,
-                k0s: { version: K0S_VERSION },
+                k0s: args.k0s ?? { version: K0S_VERSION },
                 timeouts: { connect: 20 },
+                ...(args.upgrade !== undefined && { upgrade: args.upgrade }),
+            };
+            const { nodes, cluster } = new MkeControlPlane("cp", {
+                ...shared,
+                hosts: Object.fromEntries(hosts.map((name, at) => [keys[at] ?? name, sim.find(name).address])),
+                bootstrap: true,
                 ...args,
             });
-            return Object.values(nodes);
+            const addresses = workers.map((name) => sim.find(name).address);
+            const workerPool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: addresses, ...pool });
+            return [...Object.values(nodes), ...Object.values(workerPool.nodes)];
         });
         const targeted = new Map([...program].filter(([name]) => only?.includes(name) ?? true));
         return this.errorsOf(await stack.up(targeted, { dependencies }));

@@ -158,10 +158,16 @@ export class UpgradeLife {
             ...(name.startsWith("w") ? worker : { role: this.role }),
         });
         this.trace.push(`${sim.now.toFixed(0)} s: up with ${version}`);
-        const outcomes = await stack.up(
-            new Map([...machines].map(([name, machine]) => [name, inputsOf(name, machine)])),
-            { dependencies },
-        );
+        const program = new Map([...machines].map(([name, machine]) => [name, inputsOf(name, machine)]));
+        const dependents = [...dependencies.keys()].map((name) => {
+            const { owner, ...inputs } = program.get(name) ?? {};
+            return { kind: name.startsWith("w") ? "worker" : "controller", owner, inputs };
+        });
+        if (dependents.length > 0) {
+            const lifecycle = { component: `organization/project/${stack.name}/c` };
+            program.set("c1", { ...program.get("c1"), lifecycle, intent: { dependents } });
+        }
+        const outcomes = await stack.up(program, { dependencies });
         this.lives.operations += outcomes.length;
         this.trace.push(...outcomes.map(({ node, what, error }) => `  ${what} ${node}: ${error?.message ?? "done"}`));
         return outcomes;

@@ -4,6 +4,7 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "read-files",
     "exists",
     "describe-files",
+    "list-files",
     "service-state",
     "journal",
     "k0s-version",

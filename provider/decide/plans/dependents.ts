@@ -1,0 +1,52 @@
+/** What a controller may do on the host of a node that waits for it. That node's own operation decides again (safety.md 28). */
+import type { HostFacts } from "../../model/host";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import { isOlder } from "../../model/k0s-version";
+import { hasCredentials } from "../../model/secrets";
+import { upgradeTarget } from "../../model/upgrade";
+import { preflightFor, preflightProblems } from "../host/preflight";
+import { markerOf } from "../state/identity";
+import { holdsK0s } from "./bootstrap";
+import { checkGuards } from "./guards";
+import { installedVersion, type VersionChange } from "./plan-upgrade";
+
+/** The host key that is pinned in a node's state is not available to other nodes, so an impostor would receive these secrets. */
+export function needsPinnedHostKey({ connection, k0s }: NodeInputs): boolean {
+    const { hostKey, password, sudoPassword } = connection;
+    return hostKey === undefined && ((password ?? sudoPassword) !== undefined || hasCredentials(k0s.downloadUrl ?? ""));
+}
+
+export interface Skipped {
+    readonly skipped: string;
+}
+
+/** undefined if the host has no k0s service that is behind the node's target. */
+export function pendingUpgrade(
+    host: HostFacts,
+    inputs: NodeInputs,
+    clusterId: string,
+): VersionChange | Skipped | undefined {
+    const from = installedVersion(host);
+    const to = upgradeTarget(inputs);
+    const binary = host.units[kindOf(inputs.role)]?.args[0];
+    if (from === undefined || to === undefined || binary === undefined || !isOlder(from, to)) return undefined;
+    const marker = markerOf(host);
+    if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
+        return { skipped: "the host is not marked as this resource's node" };
+    if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
+    const refusal = checkGuards({ host });
+    return refusal === undefined ? { from, to, binary } : { skipped: refusal.what };
+}
+
+export function isUnclaimed(host: HostFacts): boolean {
+    return !holdsK0s(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
+}
+
+/** Whether a host that is about to join a cluster of this version should receive k0s before its join. */
+export function wantsBinaryEarly(host: HostFacts, inputs: NodeInputs, clusterVersion: string): boolean {
+    const { version = clusterVersion } = inputs.k0s;
+    if (version !== clusterVersion || host.binary?.version === version) return false;
+    // `beforeAdd` promises to run before any change, and may prepare the directory or the network.
+    if (inputs.hooks.beforeAdd.length > 0 || inputs.adopt === "required") return false;
+    return preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
+}

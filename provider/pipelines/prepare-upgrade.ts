@@ -1,0 +1,76 @@
+import type { HostView } from "../adapters/host";
+import { bothEnd } from "../basics/both-end";
+import { MkeError, reasonOf } from "../basics/errors";
+import type { Log } from "../basics/log";
+import { Queue } from "../basics/queue";
+import type { VersionChange } from "../decide/plans/plan-upgrade";
+import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { checkFiles } from "../stages/files/program-files";
+import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
+import type { HostOperation, Machine } from "../stages/operation";
+import { stageUpgrade } from "../stages/upgrade/binary";
+import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
+import { concurrently, pipeline, Result, step, type Steps } from "./pipeline";
+import type { NodeUpgrade } from "./upgrade-node";
+
+/** A node whose own update starts only after this controller's. */
+export interface DependentUpgrade {
+    readonly machine: Machine;
+    readonly change: VersionChange;
+}
+
+/** Whom the first controller checks before it restarts. */
+export interface OtherHosts {
+    readonly dependents: readonly DependentUpgrade[];
+    /** Listed controllers. Their inputs are not known, so they receive no binary. */
+    readonly controllers: readonly HostView[];
+}
+
+export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
+
+/** Runs without a lock and does not affect the running k0s. No host receives a binary unless all are compatible. */
+export const prepareUpgrade = pipeline(
+    (operation: HostOperation, plan: NodeUpgrade, { dependents, controllers }: OtherHosts) => {
+        const source = new Result(helperBinary(operation));
+        const stageAndValidate = (change: VersionChange): Steps<Machine> => [
+            step(stageUpgrade, change, source),
+            step(validateSettings, change),
+        ];
+        const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
+        const withoutSource = dependents.filter(({ machine }) => !hasOwnSource(machine.inputs));
+        return (
+            plan.restart && [
+                refuseWhileVersionsMove,
+                step(checkCompatibility, plan, controllers),
+                onEach(dependents, (change) => step(checkCompatibility, change, [])),
+                plan.changes.files && checkFiles,
+                concurrently<HostOperation>(
+                    [source.from(stageUpgrade, plan, source.value), step(validateSettings, plan)],
+                    onEach(withSource, stageAndValidate),
+                ),
+                onEach(withoutSource, stageAndValidate),
+            ]
+        );
+    },
+);
+
+/** Only a refusal stops the rollout. After any other failure, the node's own update tries again. */
+function onEach(
+    dependents: readonly DependentUpgrade[],
+    steps: (change: VersionChange) => Steps<Machine>,
+): Steps<unknown> {
+    const queue = new Queue(PARALLEL_COPIES);
+    const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
+        pipeline<Machine>(() => steps(change))(machine).catch((error: unknown) => {
+            if (!(error instanceof MkeError)) throw error;
+            if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
+            // Only the first refusal becomes the error.
+            machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");
+            throw error;
+        });
+    return () => bothEnd(...dependents.map((dependent) => queue.run(() => run(dependent))));
+}
+
+export function warnNotPrepared(log: Log, why: string): void {
+    log.line(`warning: not checked before the controllers' upgrade, only before its own: ${why}`, "quiet");
+}

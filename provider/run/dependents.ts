@@ -1,0 +1,40 @@
+import { type Bag, bagOf } from "../model/bag";
+import { type DeclaredDependent, lifecycleIn } from "../model/intent";
+
+type Purpose = "join" | "upgrade";
+
+interface Declared {
+    /** Owner of the control plane's first node. */
+    readonly first: string;
+    readonly nodes: readonly DeclaredDependent[];
+    readonly claimedBy: Partial<Record<Purpose, string>>;
+}
+
+/** The nodes that wait for each control plane of the program. */
+export class KnownDependents {
+    private readonly byComponent = new Map<string, Declared>();
+    private readonly byOwner = new Map<string, Declared>();
+
+    checked({ owner, intent, lifecycle }: Bag): void {
+        const { component } = lifecycleIn(lifecycle);
+        if (typeof owner !== "string" || component === undefined) return;
+        const { dependents } = bagOf(intent);
+        if (Array.isArray(dependents))
+            this.byComponent.set(component, { first: owner, nodes: dependents as DeclaredDependent[], claimedBy: {} });
+        const declared = this.byComponent.get(component);
+        if (declared !== undefined) this.byOwner.set(owner, declared);
+    }
+
+    /** The nodes that cannot start before this controller is done. */
+    of(owner: string): readonly DeclaredDependent[] {
+        const { first, nodes = [] } = this.byOwner.get(owner) ?? {};
+        return nodes.filter(({ kind }) => kind === "worker" || owner === first);
+    }
+
+    /** Only the first controller that asks gets them, so that no two write to one host. */
+    claim(owner: string, purpose: Purpose): readonly DeclaredDependent[] {
+        const { claimedBy = {} } = this.byOwner.get(owner) ?? {};
+        claimedBy[purpose] ??= owner;
+        return claimedBy[purpose] === owner ? this.of(owner) : [];
+    }
+}

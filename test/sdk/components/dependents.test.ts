@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import * as pulumi from "@pulumi/pulumi";
+import { describe, it } from "mocha";
+import { MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
+import type { ComponentIntent } from "../../../provider/model/intent";
+import { register } from "../../world/soak/sdk-program";
+import { isMarkedSecret, known, startMocks } from "../../world/support/mocks";
+
+const HOSTS = { a: "10.0.0.1", b: "10.0.0.2" };
+const ELSEWHERE = { controllers: ["10.0.0.1"] };
+
+class Machine extends pulumi.CustomResource {
+    constructor(name: string) {
+        super("test:index:Machine", name);
+    }
+}
+
+async function declare(optIn: object) {
+    const { program, dependencies } = await register("test", () => {
+        const cp = new MkeControlPlane("cp", { hosts: HOSTS, ...optIn });
+        const { cluster } = cp;
+        const pools = [
+            new MkeWorkerPool("linked", { cluster, hosts: { x: new Machine("linked").id } }),
+            new MkeWorkerPool("ordered", { cluster: ELSEWHERE, hosts: ["ordered"] }, { dependsOn: cp }),
+            new MkeWorkerPool("independent", { cluster: ELSEWHERE, hosts: ["independent"] }),
+        ];
+        return [
+            ...pools.flatMap(({ nodes }) => Object.values(nodes)),
+            new MkeWorkerNode("single", { cluster, host: "single" }),
+            new MkeWorkerNode("frozen", { cluster, host: "frozen" }, { ignoreChanges: ["k0s.version"] }),
+        ];
+    });
+    const carriedBy = (name: string) =>
+        (program.get(name)?.["intent"] as ComponentIntent).dependents?.map(({ inputs }) => inputs?.["host"]);
+    return { carriedBy, dependencies };
+}
+
+describe("the first node of a control plane", () => {
+    it("carries the nodes that wait for it, without depending on their machines", async () => {
+        const { carriedBy, dependencies } = await declare({ upgrade: "in-place" });
+        assert.deepEqual(carriedBy("cp-a"), [HOSTS.b, "linked", "ordered", "single"]);
+        assert.deepEqual([carriedBy("cp-b"), dependencies.get("cp-a")], [undefined, []]);
+    });
+
+    it("carries no workers without bootstrap or upgrade", async () => {
+        assert.deepEqual((await declare({})).carriedBy("cp-a"), [HOSTS.b]);
+    });
+
+    it("carries them as a secret", async () => {
+        const registered = startMocks();
+        await known(new MkeControlPlane("cp", { hosts: HOSTS }).cluster);
+        assert.ok(isMarkedSecret(registered.find(({ name }) => name === "cp-a")?.inputs["intent"]));
+    });
+});
