@@ -7,6 +7,8 @@ import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT_FLAGS, textO
 export interface Layout {
     readonly controllers: readonly [Machine, ...Machine[]];
     readonly workers: readonly Machine[];
+    /** There is no external address, so a bootstrap enables node-local load balancing. */
+    readonly nodeLocal?: boolean;
 }
 
 export interface K0sBinary {
@@ -21,16 +23,21 @@ export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBina
     return { localPath, version: execFileSync(localPath, ["version"], { encoding: "utf8" }).trim() };
 }
 
-/** The lab's k0s.yaml with the balancer's address, and without the addresses of a single host. */
-export async function clusterConfig(): Promise<K0sConfig> {
+/** The lab's k0s.yaml with the balancer's address or the proxy's image, and without the addresses of a single host. */
+export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
     const config = parseDocument(await textOf("k0s.yaml"));
     config.setIn(["spec", "api"], config.createNode({ externalAddress: GATEWAY, sans: [GATEWAY] }));
+    if (nodeLocal) {
+        config.deleteIn(["spec", "api"]);
+        const image = config.createNode({ image: "docker.io/library/lab-proxy", version: "1" });
+        config.setIn(["spec", "network", "nodeLocalLoadBalancing", "envoyProxy", "image"], image);
+    }
     config.deleteIn(["spec", "storage"]);
     return config.toJS() as K0sConfig;
 }
 
 /** A program that bootstraps these machines, and upgrades them if `k0s` changes. */
-export function clusterProgram({ controllers, workers }: Layout, k0s: K0sBinary): PulumiFn {
+export function clusterProgram({ controllers, workers, nodeLocal }: Layout, k0s: K0sBinary): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(machines.map(({ name, address }) => [name, address]));
     return async () => {
@@ -45,7 +52,7 @@ export function clusterProgram({ controllers, workers }: Layout, k0s: K0sBinary)
             hosts: hostsOf(controllers),
             bootstrap: true,
             onDestroy: "reset",
-            k0sConfig: await clusterConfig(),
+            k0sConfig: await clusterConfig(nodeLocal),
             installFlags: CONTROLLER_FLAGS,
         });
         new MkeWorkerPool("pool", {

@@ -10,7 +10,7 @@ import { watched } from "./watch";
 
 /** An upgrade drains a worker only if another can take its pods. */
 const w2 = machineAt("w2", 22);
-const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2] };
+const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true };
 const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
 const DATABASE = "/var/lib/k0s/etcd/member/snap/db";
 
@@ -18,7 +18,7 @@ const clusterId = (): Promise<string> => on(c1, "k0s kubectl get namespace kube-
 
 describeOnOwnLab(
     "the life of a cluster, one Pulumi command per step",
-    { controllers: LAYOUT.controllers, bootstrap: false },
+    { controllers: LAYOUT.controllers, bootstrap: false, external: false },
     (lab) => {
         let k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
         let firstId = "";
@@ -32,6 +32,10 @@ describeOnOwnLab(
             await bootMachine(w2);
             await up();
             await assertCluster(LAYOUT);
+            await eventually(30, async () => {
+                const upstreams = await on(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
+                for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
+            });
             await startPods(c1);
             firstId = await clusterId();
         });
