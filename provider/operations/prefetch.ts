@@ -21,6 +21,8 @@ type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
 /** Controllers join one at a time, and workers after them. Their binaries are copied up front, in parallel and without the lock. */
 export class Prefetch {
     private toDependents: Promise<void> | undefined;
+    /** Dependents that are still queued by then copy the binary themselves, so that a large pool does not delay the controllers. */
+    private isFinished = false;
 
     private constructor(private readonly node: Node) {}
 
@@ -38,6 +40,7 @@ export class Prefetch {
             throw error;
         } finally {
             run.addingControllers.delete(inputs);
+            prefetch.isFinished = true;
             await prefetch.toDependents;
             await Promise.all(unused.map((owner) => prefetch.discard(owner)));
         }
@@ -84,6 +87,7 @@ export class Prefetch {
 
     /** Never fails: the controller's result must reach the state, and the dependent's own join reports what is wrong. */
     private async supply(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
+        if (this.isFinished) return;
         try {
             const machine = await openDependent(withJoinVersion(inputs, source.version));
             if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
