@@ -125,6 +125,7 @@ describe("removing a worker", () => {
             "w1 reset /var/lib/k0s",
             "lock prove",
             "w1 cleanUp /var/lib/k0s",
+            "w1 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous",
             "w1 removeMarker",
         ]);
     });

@@ -65,7 +65,8 @@ export const cleanFolders = stage(
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
         const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
         handleReport(machine, "cleaning folders", report);
-        if (inputs.upgrade !== undefined) await removeUpgradeFiles(machine, deadline);
+        // An upgrade that was refused or failed has not stored `upgrade` in the state.
+        await removeUpgradeFiles(machine, deadline);
         const alsoLeft = await takeAway(machine, deadline);
         const all = [...left, ...alsoLeft];
         return all.length === 0 ? "clean" : leftBehind(all);

@@ -102,6 +102,18 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         },
     },
     {
+        title: "removes the staged binaries of a refused upgrade with the nodes",
+        async play(site) {
+            await onPrevious(site, ONE, { onDestroy: "reset" });
+            const pool = upgradeTo(site.sim, K0S_VERSION);
+            const k0s = { ...upgradeTo(site.sim, PREVIOUS).k0s, version: K0S_VERSION };
+            assert.match(await site.tryUp(ONE, { ...UPGRADE, k0s, pool }), /the new binary is k0s v1\.35/);
+            assert.equal(upgradeLeftovers(site.sim).length, WORKERS.length);
+            await site.destroy();
+            assert.deepEqual(upgradeLeftovers(site.sim), []);
+        },
+    },
+    {
         title: "checks the drop-ins that a pool is about to get, not those that it replaces @long",
         async play(site) {
             const withDropIn = (content: string) => ({ pool: { files: { [DROP_IN]: { content } } } });

@@ -8,6 +8,7 @@ import { BINARY, blankHost, controllerHost } from "../../decide/build";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { endOf, notesOf, warningOf } from "../../world/support/outcome";
 
+const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
 const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
 const world = (options: SceneOptions = {}): Scene => scene({ hostFacts: controllerHost("c3"), ...options });
 
@@ -94,12 +95,17 @@ describe("cleaning the folders", () => {
     it("takes the program away only where we put it there, and the marker last", async () => {
         const theirs = world();
         assert.equal(await endOf(theirs, cleanFolders), "clean");
-        assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", "c3 removeMarker"]);
+        assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", REMOVE_STAGED, "c3 removeMarker"]);
 
         const ours = world();
         ours.operation.progress.installedBinary = true;
         await cleanFolders(ours.operation);
-        assert.deepEqual(ours.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s /usr/local/bin/k0s", "c3 removeMarker"]);
+        assert.deepEqual(ours.calls, [
+            READ_CONFIG,
+            "c3 cleanUp /var/lib/k0s /usr/local/bin/k0s",
+            REMOVE_STAGED,
+            "c3 removeMarker",
+        ]);
     });
 
     it("takes away what we put there, inner directories first, once k0s's own folders are gone, and the marker last", async () => {
@@ -110,6 +116,7 @@ describe("cleaning the folders", () => {
         assert.deepEqual(given.calls, [
             READ_CONFIG,
             "c3 cleanUp /var/lib/k0s",
+            REMOVE_STAGED,
             "c3 material remove /etc/k0s/a.yaml /etc/x/y /etc/x /etc/k0s/containerd.d /etc/k0s",
             "c3 removeMarker",
         ]);

@@ -97,6 +97,7 @@ export function fakeHost(
         checkReset: ({ dataDir }) => dataDir,
         reset: (_k0sPath, { dataDir }) => dataDir,
         cleanUp: ({ dataDir }, k0sPath) => `${dataDir} ${k0sPath}`,
+        removeFiles: (paths) => paths.join(" "),
         reach: (host, port) => `${host}:${port}`,
         resolve: (names) => names.join(" "),
     });
