@@ -86,10 +86,11 @@ const SERVICE_WRITES: Readonly<Record<string, Write>> = {
 
 /** Configuration, and what belongs to the service. */
 const JOIN_FILES = /^\/etc\/(k0s|systemd\/system\/k0scontroller\.service\.d)\//;
+const STAGED_BINARIES = "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.pulumi-mke-previous";
 
 function programWrite(name: string, { ACTION = "", FILE = "", FILES = "" }: Readonly<Record<string, string>>) {
     if (name === "service") return SERVICE_WRITES[ACTION];
     if (name === "write-file") return FILE === MARKER ? "mark" : JOIN_FILES.test(FILE) ? "join" : undefined;
-    if (name === "remove-files") return FILES === MARKER ? "mark" : undefined;
+    if (name === "remove-files") return FILES === MARKER ? "mark" : FILES === STAGED_BINARIES ? "folders" : undefined;
     return PROGRAM_WRITES[name];
 }

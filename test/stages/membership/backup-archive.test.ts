@@ -101,7 +101,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         await assert.rejects(take(cut));
         for (const { calls } of [arrived, cut]) {
             assert.deepEqual(only(calls, "c1 backUp"), ["c1 backUp c3-before-add 0"]);
-            assert.equal(only(calls, `c1 removeFiles ["${OUTGOING}"]`).length, 1);
+            assert.equal(only(calls, `c1 removeFiles ${OUTGOING}`).length, 1);
         }
     });
 
