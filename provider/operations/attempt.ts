@@ -54,11 +54,13 @@ export interface Looking<P extends Plan> {
     readonly decide: (session: Session, seen: Seen) => P;
 }
 
+/** Runs instead of the operation if the only controller cannot start and the program allows giving the cluster up. Default: fail. */
+export type Abandon<T> = (refusal: MkeError) => T | Promise<T>;
+
 /** An operation: what it decides on a look, and how it acts on that. */
 export interface Work<P extends Plan, T> extends Looking<P | Nothing<T> | Refusal> {
     readonly act: (decided: Decided<P>, locked: LockedSession) => Promise<T | Rest<T>>;
-    /** Replaces `act` if the only controller cannot start and the program allows giving the cluster up. Default: fail. */
-    readonly abandon?: (refusal: MkeError) => Promise<T>;
+    readonly abandon?: Abandon<T> | undefined;
     /** Slow preparation that needs no lock. It runs after the first decision, and must not change the node or the cluster. */
     readonly prepare?: (session: Session, decided: Decided<P>) => Promise<void>;
     /** What it locks, by the first look; default the node and its machine. */
@@ -100,8 +102,12 @@ export function observe<T>(node: Node, answer: (session: Session) => Promise<End
 }
 
 /** Connects as for a change, but takes no lock. */
-export function withoutLock<T>(node: Node, action: (session: Session) => Promise<End<T>>): Promise<T> {
-    return untilDone(askerOf(node), "change", (itself) => withSession(node, "change", itself, action));
+export function withoutLock<T>(
+    node: Node,
+    action: (session: Session) => Promise<End<T>>,
+    abandon?: Abandon<T>,
+): Promise<T> {
+    return untilDone(askerOf(node), "change", (itself) => withSession(node, "change", itself, action, abandon));
 }
 
 function askerOf({ inputs }: Node): { readonly host: string; readonly log: Log } {
@@ -113,7 +119,7 @@ async function withSession<T>(
     purpose: Purpose,
     itself: readonly string[],
     action: (session: Session) => Promise<End<T>>,
-    abandon?: Work<never, T>["abandon"],
+    abandon?: Abandon<T>,
 ): Promise<End<T>> {
     await requireEngine("looking for the cluster");
     const session = await opened(node, purpose, itself);

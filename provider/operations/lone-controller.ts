@@ -1,12 +1,11 @@
 import type { Host } from "../adapters/host";
 import { machineOf } from "../adapters/host/machine";
 import { type Deadline, waitFor } from "../basics/deadline";
-import { type KnownController, planLoneStart } from "../decide/plans/lone-controller";
+import { type KnownController, mayAbandon, planLoneStart } from "../decide/plans/lone-controller";
 import { isRefusal } from "../decide/plans/refusal";
 import { defined } from "../basics/defined";
 import { reasonOf, RefusedError } from "../basics/errors";
 import { LoneControllerError } from "../cluster/no-helper";
-import type { NodeInputs } from "../model/inputs";
 import { stage, type Staged } from "../stages/stage";
 import { COMMAND_SECONDS } from "../stages/timing";
 import { logOf, type Node, openSession, openTarget, probeTarget } from "./session";
@@ -30,7 +29,7 @@ export async function decideAlone(node: Node, known: KnownController, error: Lon
             advice: plan.advice ?? error.details.advice,
             ...defined({ topic: plan.topic }),
         });
-        return { kind: mayResetAlone(inputs, refusal) ? "abandon" : "refuse", error: refusal };
+        return { kind: mayAbandon(inputs, plan) ? "abandon" : "refuse", error: refusal };
     }
     const run = async (): Promise<undefined> => {
         if (plan.kind === "start") await startWithoutLock({ inputs, log }, target.onMachine(machineOf(host)));
@@ -68,12 +67,3 @@ const waitUntilUsable = stage(
         });
     },
 );
-
-/**
- * True for the refusal to start a controller whose program says that its cluster may end, and that what cannot be asked counts as
- * gone (safety.md 24).
- */
-export function mayResetAlone({ onLastController, onUnreachable }: NodeInputs, error: unknown): error is RefusedError {
-    const isAlone = error instanceof RefusedError && error.topic === "lone-controller";
-    return isAlone && onLastController === "reset" && onUnreachable === "remove-from-cluster";
-}

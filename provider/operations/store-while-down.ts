@@ -1,3 +1,4 @@
+import { ConnectionError } from "../basics/errors";
 import { livenessOf } from "../decide/state/dead";
 import { namedUnreachable } from "../run/permissions";
 import { changedInputs, isStoredOnly } from "../state/diff";
@@ -30,6 +31,17 @@ export function storeWhileDown({ inputs }: Session, situation: Situation, olds: 
             ? isPermitted && livenessOf(olds, cluster).life === "dead"
             : isStoredOnly(changed.filter((input) => !CLUSTER_SIDE.includes(input)));
     return mayStore ? { kind: "store", why: unreachable, lookAgain: false } : undefined;
+}
+
+/** An error handler that runs `fallback` if a connection fails for a node that the state already lists as unreachable. */
+export function ifStillUnreachable<T>(
+    { status }: NodeOutputs,
+    fallback: (error: ConnectionError) => T,
+): (error: unknown) => T {
+    return (error) => {
+        if (error instanceof ConnectionError && error.retryable && status === "unreachable") return fallback(error);
+        throw error;
+    };
 }
 
 export function foundDown(olds: NodeOutputs): FoundOutputs {

@@ -22,7 +22,7 @@ import type { Component } from "../run/program";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { inputsOf } from "../state/outputs";
 import { type Added, type Addition, addition, controllers } from "./add-node";
-import { attempt, Rest, type Seen } from "./attempt";
+import { type Abandon, attempt, Rest, type Seen } from "./attempt";
 import { requireRoomForAll } from "./controller-limit";
 import type { AddOnHost } from "./decide";
 import type { Situation } from "./look";
@@ -41,11 +41,16 @@ type SuccessorPlan = AddOnHost & {
  * Adds a node. If dead predecessors block its join, checks the new host, removes them, and starts over (safety.md 25).
  * `tried`: hosts whose removal has already been attempted.
  */
-export function addAsSuccessor(adding: Addition, tried: readonly string[] = []): Promise<Added> {
+export function addAsSuccessor<T = never>(
+    adding: Addition,
+    abandon?: Abandon<T>,
+    tried: readonly string[] = [],
+): Promise<Added | T> {
     const node = { ...adding.node, inputs: adding.node.run.program.withRoomToReplace(adding.node.inputs) };
     const own = { ...adding, node };
-    return attempt<SuccessorPlan, Added>(node, {
+    return attempt<SuccessorPlan, Added | T>(node, {
         ...addition(own),
+        abandon,
         decide: (session, seen) => decide(own, session, seen, tried),
         prepare: async (session, decided) => adding.prefetch?.beforeJoin(session, decided),
         act: async (decided, locked) => {
@@ -64,7 +69,7 @@ export function addAsSuccessor(adding: Addition, tried: readonly string[] = []):
                     );
                     await removeDead(locked.session, dead, removalInputs(locked.session, situation, dead));
                 }
-                return addAsSuccessor(adding, [...tried, ...plan.blocking.map(({ host }) => host)]);
+                return addAsSuccessor(adding, abandon, [...tried, ...plan.blocking.map(({ host }) => host)]);
             });
         },
     });

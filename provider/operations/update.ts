@@ -1,5 +1,5 @@
 import { defined } from "../basics/defined";
-import { ConnectionError, reasonOf } from "../basics/errors";
+import { reasonOf } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
@@ -11,7 +11,6 @@ import { attempt, type Work } from "./attempt";
 import { knowledgeOf } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
 import { foundHalfMade, foundIn, keyToKnow } from "./found";
-import { mayResetAlone } from "./lone-controller";
 import type { Situation } from "./look";
 import { Prefetch } from "./prefetch";
 import { nameAgain, rebuildNode } from "./rebuild";
@@ -19,7 +18,7 @@ import { repair } from "./repair";
 import { logOf, type Node, type Session } from "./session";
 import { type LockScope, onHost, operationOf } from "./under-lock";
 import { recordResource } from "../stages/membership/record-resource";
-import { foundDown, type StoreOnly, storeWhileDown } from "./store-while-down";
+import { foundDown, ifStillUnreachable, type StoreOnly, storeWhileDown } from "./store-while-down";
 import { addAsSuccessor } from "./succession";
 import { settingsBefore } from "./changes";
 import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateWithUpgrade } from "./rolling-upgrade";
@@ -47,21 +46,22 @@ async function reconcile(run: Run, id: string, olds: NodeOutputs, given: GivenIn
     const failed = (operation: HostOperation, error: unknown): InitFailure =>
         new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
     const adding = finishing(node, olds, failed);
-    try {
-        const found = await Prefetch.during(node, async (prefetch) =>
-            olds.status === "joining"
-                ? (await addAsSuccessor({ ...adding, prefetch })).found
-                : attempt(node, bringingInLine(node, olds, { ...adding, prefetch })),
-        );
-        const { origin: made } = found;
-        return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
-    } catch (error) {
-        // What its removal needs must get into the state, although nothing can be done for the node any more.
-        const isDown = error instanceof ConnectionError && error.retryable && olds.status === "unreachable";
-        if (!(isDown || mayResetAlone(news, error)) || !changesOnlyStored(olds, news)) throw error;
-        logOf(news).line(`${reasonOf(error)}: only its inputs are stored`);
-        return { outs: stored(olds, news, given) };
-    }
+    // What its removal needs must get into the state, although nothing can be done for the node any more.
+    const abandon = (cause: unknown): undefined => {
+        if (!changesOnlyStored(olds, news)) throw cause;
+        logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
+    };
+    const found = await Prefetch.during(node, async (prefetch) =>
+        olds.status === "joining"
+            ? (await addAsSuccessor({ ...adding, prefetch }, abandon))?.found
+            : attempt<UpdatePlan | StoreOnly, FoundOutputs | undefined>(node, {
+                  ...bringingInLine(node, olds, { ...adding, prefetch }),
+                  abandon,
+              }),
+    ).catch(ifStillUnreachable(olds, abandon));
+    if (found === undefined) return { outs: stored(olds, news, given) };
+    const { origin: made } = found;
+    return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
 }
 
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {

@@ -16,8 +16,10 @@ import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
 import { dependentUpgrades } from "./dependents";
 import { foundReady } from "./found";
 import { look } from "./look";
+import type { End } from "./retry-policy";
 import type { Node, Session } from "./session";
 import { type Decided, settled, type Passing } from "./settled";
+import { ifStillUnreachable } from "./store-while-down";
 import { onHost, operationOf, type LockedSession } from "./under-lock";
 import type { UpdatePlan } from "./decide-update";
 
@@ -42,28 +44,34 @@ export type UpgradeOutcome = { readonly upgraded: FoundOutputs } | { readonly de
 
 /** Checks the node and stages the binary. The first controller does so for the nodes that wait for it, too. */
 export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDue> {
-    return withoutLock<Prepared | NotDue>(node, async (session) => {
-        const decided = await settled(
-            session,
-            () => look(session, olds),
-            (situation) => {
-                const plan = decideUpgrade(session, situation, knowledgeOf(olds), olds);
-                // Whichever operation follows waits for transient states itself.
-                return { ...plan, lookAgain: false };
-            },
-        );
-        if ("again" in decided) return decided;
-        const { plan, situation } = decided;
-        if (plan.kind === "refuse" && plan.topic === "upgrade-refused") return { refused: plan };
-        if (plan.kind !== "upgrade") return { done: { version: situation.host?.binary?.version } };
-        const operation = upgradeOperation(node, olds, { plan, situation }, { session, held: NO_LOCK });
-        await prepareUpgrade(operation, plan, plan.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS);
-        if (operation.kind === "controller") return { done: { group: "controllers", limit: 1 } };
-        const { pool = DEFAULT_POOL } = node.inputs;
-        return {
-            done: { group: `pool ${pool.name}`, limit: mostAway(pool, situation.nodeName, situation.cluster.nodes) },
-        };
-    });
+    // If the cluster is down, the ordinary update decides whether to fail or to store the inputs.
+    const notDue = (): NotDue => ({ version: undefined });
+    return withoutLock(node, (session) => checkAndStage(node, olds, session), notDue).catch(
+        ifStillUnreachable(olds, notDue),
+    );
+}
+
+async function checkAndStage(node: Node, olds: NodeOutputs, session: Session): Promise<End<Prepared | NotDue>> {
+    const decided = await settled(
+        session,
+        () => look(session, olds),
+        (situation) => {
+            const plan = decideUpgrade(session, situation, knowledgeOf(olds), olds);
+            // Whichever operation follows waits for transient states itself.
+            return { ...plan, lookAgain: false };
+        },
+    );
+    if ("again" in decided) return decided;
+    const { plan, situation } = decided;
+    if (plan.kind === "refuse" && plan.topic === "upgrade-refused") return { refused: plan };
+    if (plan.kind !== "upgrade") return { done: { version: situation.host?.binary?.version } };
+    const operation = upgradeOperation(node, olds, { plan, situation }, { session, held: NO_LOCK });
+    await prepareUpgrade(operation, plan, plan.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS);
+    if (operation.kind === "controller") return { done: { group: "controllers", limit: 1 } };
+    const { pool = DEFAULT_POOL } = node.inputs;
+    return {
+        done: { group: `pool ${pool.name}`, limit: mostAway(pool, situation.nodeName, situation.cluster.nodes) },
+    };
 }
 
 async function otherHosts(session: Session, operation: HostOperation): Promise<OtherHosts> {

@@ -5,6 +5,7 @@ import { RESOURCES } from "../world/sim";
 import { LOOKING } from "../world/support/looking";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
+import { NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 const DOWN = "k0s is not responding on the cluster's only controller";
 
@@ -114,5 +115,34 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
         );
         await controller.delete(one.id, outs);
         assert.equal(c1.units.installed, undefined);
+    });
+
+    it("can be given up as advised while an upgrade is pending", async () => {
+        const { one, program, c1, sim } = await start({});
+        c1.files.removeTree("/var/lib/k0s/etcd/member/snap");
+        const upgrading = { ...program, ...upgradeTo(sim, NEXT_PATCH) };
+        await assert.rejects(world.update("c1", one.id, one.outs, upgrading), /onUnreachable[^]*#lone-controller/);
+        const permitted = { ...upgrading, onUnreachable: "remove-from-cluster" };
+        const outs = await world.update("c1", one.id, one.outs, permitted);
+        assert.match(String(outs["drift"]), /upgrade pending/);
+        await assert.rejects(world.update("c1", one.id, outs, permitted), /#lone-controller/);
+        await controller.delete(one.id, outs);
+        assert.equal(c1.units.installed, undefined);
+    });
+
+    it("can be given up as advised if its create never finished", async () => {
+        const { one, program, c1 } = await start({});
+        c1.files.removeTree("/var/lib/k0s/etcd/member/snap");
+        const permitted = { ...program, onUnreachable: "remove-from-cluster" };
+        const outs = await world.update("c1", one.id, { ...one.outs, status: "joining" }, permitted);
+        assert.deepEqual([outs["status"], outs["onUnreachable"]], ["joining", "remove-from-cluster"]);
+    });
+
+    it("stores removal settings while its host is down and an upgrade is pending @long", async () => {
+        const { one, program, c1, sim } = await start({ timeouts: { connect: 2 } });
+        c1.powerOff();
+        const permitted = { ...program, ...upgradeTo(sim, NEXT_PATCH), onUnreachable: "remove-from-cluster" };
+        const outs = await world.update("c1", one.id, { ...one.outs, status: "unreachable" }, permitted);
+        assert.deepEqual([outs["status"], outs["onUnreachable"]], ["unreachable", "remove-from-cluster"]);
     });
 });

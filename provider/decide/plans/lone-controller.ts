@@ -1,5 +1,6 @@
 import { memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
 import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
@@ -35,6 +36,11 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
     return withOthers("k0s is running on it, but its cluster is unavailable");
+}
+
+/** Whether the program allows destroying the cluster of a controller that `planLoneStart` refused to start (safety.md 24). */
+export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
+    return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }
 
 /** Most likely others are its majority: nothing of it may be given up. */
