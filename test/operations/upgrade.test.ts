@@ -64,6 +64,13 @@ describe("upgrading a node", function () {
         world.sim.assertInvariants();
     });
 
+    it("announces the API outage of a single controller once", async () => {
+        world = await World.start([]);
+        const { id, outs } = await world.create("c1");
+        const log = await linesOf(() => world.update("c1", id, outs, upgradeTo(world.sim, NEXT_PATCH)));
+        assert.equal(log.filter((line) => line.includes("the Kubernetes API is unavailable")).length, 1);
+    });
+
     it("restores the running binary if the upgrade is abandoned between the swap and the restart", async () => {
         world = await World.start([]);
         const c1 = world.sim.find("c1");

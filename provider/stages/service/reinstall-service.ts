@@ -78,26 +78,24 @@ export const restartReinstalled = stage(
         begun: () => void,
         deadline: Deadline,
     ) => {
-        await requireRestartable(operation);
+        const { withoutApi } = await requireRestartable(operation);
+        if (withoutApi)
+            operation.log.line("the Kubernetes API is unavailable until this controller has restarted", "quiet");
         begun();
         await (stopped ? start(operation, deadline) : restart(operation, deadline));
     },
 );
 
 /** Immediately before the restart: the lock is ours, the members are those of the decision, and every other one is healthy. */
-export async function requireRestartable(operation: HostOperation): Promise<void> {
-    if (operation.kind === "worker") return;
+export async function requireRestartable(operation: HostOperation): Promise<{ readonly withoutApi: boolean }> {
+    if (operation.kind === "worker") return { withoutApi: false };
     const { members } = await proveUnchanged(operation, RESTARTING);
     const own = members.find(({ id }) => id === ownMember(operation)?.id);
     const restart = mayRestart(members, own);
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
     const { data } = operation.hostFacts;
     const why = data.etcdDatabase ? undefined : (etcdElsewhere(data) ?? "its etcd database is missing");
-    if (restart.ok && why === undefined) {
-        if (restart.withoutApi)
-            operation.log.line("the Kubernetes API is unavailable until this controller has restarted", "quiet");
-        return;
-    }
+    if (restart.ok && why === undefined) return restart;
     throw new RefusedError({
         stage: RESTARTING,
         host: operation.target.address,
