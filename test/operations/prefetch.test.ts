@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { afterEach, describe, it } from "mocha";
+import { Prefetch } from "../../provider/operations/prefetch";
+import { openTarget } from "../../provider/operations/session";
+import { Run } from "../../provider/run/run";
+import { PARALLEL_COPIES } from "../../provider/stages/files/stage-binary";
+import { newProgress } from "../../provider/stages/operation";
+import { inputsOf } from "../../provider/state/outputs";
+import { K0S_VERSION } from "../world/sim";
+import { World } from "../world/support/interruption";
+
+describe("copying k0s to a large pool in advance", function () {
+    this.timeout("2m");
+    let world: World;
+    afterEach(() => world.close());
+
+    it("finishes the running copies when the controller is done, and starts no others", async () => {
+        world = await World.start([]);
+        const { sim } = world;
+        const { outs } = await world.create("c1");
+        const node = { inputs: inputsOf(outs), run: new Run(), state: {}, progress: newProgress() };
+        const workers = Array.from({ length: PARALLEL_COPIES + 2 }, (_, at) =>
+            sim.host(`worker-${at}`, { address: `10.77.9.${at + 1}` }),
+        );
+        const dependents = workers.map(({ name }) => {
+            const { owner, host, connection, preflight } = world.inputs(name);
+            return { kind: "worker", owner, inputs: { host, connection, preflight } };
+        });
+        node.run.dependents.checked({ owner: outs["owner"], lifecycle: { component: "cp" }, intent: { dependents } });
+        const host = openTarget(node).onMachine({ machineId: String(outs["machineId"]) });
+
+        await Prefetch.during(node, async (prefetch) => {
+            const source = { host, path: "/usr/local/bin/k0s", version: K0S_VERSION, arch: "amd64" };
+            assert.equal(prefetch.supplyDependents(source), workers.length);
+            await nextTurn();
+        });
+
+        assert.equal(workers.filter(({ files }) => files.list("/usr/local/bin").length > 0).length, PARALLEL_COPIES);
+    });
+});
