@@ -1,5 +1,6 @@
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
+import { START_LONE_CONTROLLER } from "../decide/plans/start-advice";
 import { FINDING_HELPER } from "./agreement";
 import { NeverJoined, NoCluster, NotInstalled, Silent } from "./controller";
 import { AwayError } from "./shared-controller";
@@ -15,11 +16,7 @@ export class LoneControllerError extends RefusedError {
             stage: FINDING_HELPER,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
-            advice:
-                "Start k0s on it by hand (`systemctl start k0scontroller`) and see why it does not run (`journalctl -u k0scontroller`); " +
-                "or name a running controller of its cluster in `cluster.controllers`. To destroy the cluster instead, set " +
-                '`onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
-                "then remove the resource.",
+            advice: START_LONE_CONTROLLER,
             topic: "lone-controller",
             cause,
         });

@@ -101,6 +101,10 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
         const refusal = { message: /new cluster with the same CA[^]*onUnreachable[^]*#lone-controller/ };
         await assert.rejects(world.update("c1", one.id, one.outs, program), refusal);
         await assert.rejects(controller.delete(one.id, one.outs), refusal);
+        await assert.rejects(controller.delete(one.id, one.outs), ({ message }: Error) => {
+            assert.match(message, /Do not start k0s.*docs\/backups\.md/);
+            return !message.includes("systemctl start");
+        });
         const programs = sim.events.slice(before).filter(({ kind }) => kind === "program");
         assert.deepEqual(
             [...new Set(programs.map(({ what }) => what))].filter((what) => !LOOKING.has(what)),
@@ -139,9 +143,12 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
     });
 
     it("stores removal settings while its host is down and an upgrade is pending @long", async () => {
-        const { one, program, c1, sim } = await start({ timeouts: { connect: 2 } });
-        c1.powerOff();
-        const permitted = { ...program, ...upgradeTo(sim, NEXT_PATCH), onUnreachable: "remove-from-cluster" };
+        world = await World.start([]);
+        const { sim } = world;
+        const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 0 };
+        const one = await world.create("c1", { connection });
+        sim.find("c1").powerOff();
+        const permitted = { connection, ...upgradeTo(sim, NEXT_PATCH), onUnreachable: "remove-from-cluster" };
         const outs = await world.update("c1", one.id, { ...one.outs, status: "unreachable" }, permitted);
         assert.deepEqual([outs["status"], outs["onUnreachable"]], ["unreachable", "remove-from-cluster"]);
     });

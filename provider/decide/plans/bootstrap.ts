@@ -14,6 +14,7 @@ import { markerOf } from "../state/identity";
 import { hasK0sData, unitOf } from "../state/scenario";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
+import { START_ONLY_WITH_DATA } from "./start-advice";
 
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
 
@@ -41,7 +42,7 @@ export type BootstrapDecision = BootstrapPlan | { readonly kind: "exists"; reado
 
 const MAKE_BLANK =
     "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
-    "For a new cluster, every listed host must be reachable and blank.";
+    `${START_ONLY_WITH_DATA} For a new cluster, every listed host must be reachable and blank.`;
 
 /** Why the program or the state rules a bootstrap out. `knownCluster`: the ID that the state links to these hosts. */
 export function declaredCluster({ cluster, adopt }: NodeInputs, knownCluster?: string): string | undefined {

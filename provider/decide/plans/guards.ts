@@ -2,6 +2,7 @@ import type { HostFacts } from "../../model/host";
 import type { PlanObject } from "../../model/mke";
 import { type Versions, versionConflicts, unfinishedPlans } from "../host/component-versions";
 import { refuse, type Refusal } from "./refusal";
+import { START_ONLY_WITH_DATA } from "./start-advice";
 
 /** Each guard checks the facts that are present: the host's at every decision, the versions under the lock. */
 export interface GuardFacts {
@@ -48,6 +49,6 @@ function adviceFor(plans: readonly PlanObject[]): string {
     if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";
     return (
         "Wait for the plan to finish, then run again. A stopped k0s can block the plan: start it manually on its " +
-        `host, or cancel the plan from a controller: \`k0s kubectl delete plan ${plan.name}\`.`
+        `host, or cancel the plan from a controller: \`k0s kubectl delete plan ${plan.name}\`. ${START_ONLY_WITH_DATA}`
     );
 }

@@ -5,6 +5,7 @@ import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
+import { restoreLoneController, START_ONLY_WITH_DATA } from "./start-advice";
 
 /** What state knows of the controller and its cluster. */
 export interface KnownController {
@@ -30,8 +31,10 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     const why = whyNotStarted(host, known);
     if (why !== undefined) {
         // One that runs with its data elsewhere has them, and may have others behind it.
-        const hasData = isActive && etcdElsewhere(host.data) !== undefined;
-        return hasData ? withOthers(why) : refuse(why, [], "lone-controller");
+        const isElsewhere = etcdElsewhere(host.data) !== undefined;
+        if (isActive && isElsewhere) return withOthers(why);
+        const refusal = refuse(why, [], "lone-controller");
+        return host.data.etcdDatabase || isElsewhere ? refusal : { ...refusal, advice: restoreLoneController() };
     }
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
@@ -45,7 +48,9 @@ export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { to
 
 /** Most likely others are its majority: nothing of it may be given up. */
 function withOthers(why: string): Refusal {
-    const advice = "Start the cluster's other controllers, and list a running controller in `cluster.controllers`.";
+    const advice =
+        "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +
+        START_ONLY_WITH_DATA;
     return { ...refuse(why, [], "quorum"), advice };
 }
 

@@ -1,5 +1,6 @@
 import type { Era } from "../state/era";
 import { counted } from "../../basics/text";
+import { START_ONLY_WITH_DATA } from "./start-advice";
 
 /** How many of a cluster's voters count, and what the target is among them. */
 export interface MemberRemoval {
@@ -42,8 +43,8 @@ export const MEND_OTHERS =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
 const BRING_BACK =
-    "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). If a majority is " +
-    "gone for good, restore the cluster from a backup.";
+    "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
+    `${START_ONLY_WITH_DATA} If a majority is gone for good, restore the cluster from a backup.`;
 /** For the last one, whose cluster ends with it. */
 export const END_OR_ADD =
     'To destroy the cluster and all its data, set `onLastController: "reset"`, run `pulumi up` to store ' +

@@ -60,7 +60,8 @@ function refuseDataElsewhere({
     return {
         ...refuse(`it cannot be rebuilt: ${where}`, [], "broken-installation"),
         advice:
-            "Start k0s manually (`systemctl start k0scontroller`) to resume as the same etcd member; if " +
+            "Start k0s manually (`systemctl start k0scontroller`) only if it still has its etcd database (member/snap/db in that " +
+            "directory); it then resumes as the same etcd member. If " +
             "that fails, check `journalctl -u k0scontroller`. If its etcd data is permanently lost, delete " +
             "what remains of it and the host's k0s.yaml, then run again.",
     };

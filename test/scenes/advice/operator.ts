@@ -57,6 +57,8 @@ export class Operator {
         await this.refresh();
         [this.error = "the run succeeded"] = errorsOf(await this.attempt());
         assert.ok(this.error.endsWith(`#${this.topic}`), `expected ${this.topic}, got: ${this.error}`);
+        if (/systemctl start k0scontroller|start (k0s on|it manually)/.test(this.error))
+            assert.match(this.error, /only if it still has its etcd database/);
     }
 
     /** The text of the last error that matches, or the first group of the match. */

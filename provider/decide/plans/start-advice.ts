@@ -1,0 +1,19 @@
+import { documentPath } from "../../basics/documents";
+
+/** Accompanies any advice to start a controller whose database has not been seen (safety.md 13). */
+export const START_ONLY_WITH_DATA =
+    "Start a controller only if it still has its etcd database (by default /var/lib/k0s/etcd/member/snap/db); " +
+    "without it, k0s may create a second cluster.";
+
+const ALTERNATIVES =
+    "If its cluster has a running controller, list that one in `cluster.controllers`. To destroy the cluster instead, set " +
+    '`onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
+    "then remove the resource.";
+
+export const START_LONE_CONTROLLER =
+    "Check why k0s is not running (`journalctl -u k0scontroller`), and start it (`systemctl start k0scontroller`). " +
+    `${START_ONLY_WITH_DATA} ${ALTERNATIVES}`;
+
+export function restoreLoneController(): string {
+    return `Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup (${documentPath("backups.md")}). ${ALTERNATIVES}`;
+}
