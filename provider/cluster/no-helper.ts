@@ -1,6 +1,6 @@
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
-import { START_LONE_CONTROLLER } from "../decide/plans/start-advice";
+import { START_LONE_CONTROLLER } from "../model/start-advice";
 import { FINDING_HELPER } from "./agreement";
 import { NeverJoined, NoCluster, NotInstalled, Silent } from "./controller";
 import { AwayError } from "./shared-controller";

@@ -14,7 +14,7 @@ import { markerOf } from "../state/identity";
 import { hasK0sData, unitOf } from "../state/scenario";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
-import { START_ONLY_WITH_DATA } from "./start-advice";
+import { START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
 

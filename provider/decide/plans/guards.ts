@@ -2,7 +2,7 @@ import type { HostFacts } from "../../model/host";
 import type { PlanObject } from "../../model/mke";
 import { type Versions, versionConflicts, unfinishedPlans } from "../host/component-versions";
 import { refuse, type Refusal } from "./refusal";
-import { START_ONLY_WITH_DATA } from "./start-advice";
+import { START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** Each guard checks the facts that are present: the host's at every decision, the versions under the lock. */
 export interface GuardFacts {

@@ -5,7 +5,7 @@ import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
-import { restoreLoneController, START_ONLY_WITH_DATA } from "./start-advice";
+import { restoreLoneController, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** What state knows of the controller and its cluster. */
 export interface KnownController {

@@ -1,6 +1,6 @@
 import type { Era } from "../state/era";
 import { counted } from "../../basics/text";
-import { START_ONLY_WITH_DATA } from "./start-advice";
+import { START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** How many of a cluster's voters count, and what the target is among them. */
 export interface MemberRemoval {

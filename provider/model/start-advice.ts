@@ -1,4 +1,4 @@
-import { documentPath } from "../../basics/documents";
+import { documentPath } from "../basics/documents";
 
 /** Accompanies any advice to start a controller whose database has not been seen (safety.md 13). */
 export const START_ONLY_WITH_DATA =
