@@ -1,5 +1,3 @@
-import { documentPath } from "../basics/documents";
-
 /** Accompanies any advice to start a controller whose database has not been seen (safety.md 13). */
 export const START_ONLY_WITH_DATA =
     "Start a controller only if it still has its etcd database (by default /var/lib/k0s/etcd/member/snap/db); " +
@@ -14,6 +12,4 @@ export const START_LONE_CONTROLLER =
     "Check why k0s is not running (`journalctl -u k0scontroller`), and start it (`systemctl start k0scontroller`). " +
     `${START_ONLY_WITH_DATA} ${ALTERNATIVES}`;
 
-export function restoreLoneController(): string {
-    return `Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup (${documentPath("backups.md")}). ${ALTERNATIVES}`;
-}
+export const RESTORE_LONE_CONTROLLER = `Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup. ${ALTERNATIVES}`;

@@ -1,3 +1,4 @@
+import { documentPath } from "../basics/documents";
 import { withLogins } from "../inputs/controllers";
 import type { Origin } from "../model/host";
 import { type GivenInputs, kindOf } from "../model/inputs";
@@ -103,7 +104,7 @@ export function reportVersion(outs: NodeOutputs): NodeOutputs {
     const target = upgradeTarget(outs);
     if (target === undefined || k0sVersion === undefined || k0sVersion === target) return outs;
     const next = isOlder(k0sVersion, target)
-        ? "the next `pulumi up` upgrades it (docs/guides/upgrading.md#deferred-nodes)"
+        ? `the next \`pulumi up\` upgrades it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
         : "it is not downgraded";
     logOf(inputsOf(outs)).line(`warning: the node runs k0s ${k0sVersion}, not ${target}; ${next}`, "quiet");
     return withPendingUpgrade(outs);

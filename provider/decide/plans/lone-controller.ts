@@ -5,7 +5,7 @@ import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
-import { restoreLoneController, START_ONLY_WITH_DATA } from "../../model/start-advice";
+import { RESTORE_LONE_CONTROLLER, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** What state knows of the controller and its cluster. */
 export interface KnownController {
@@ -34,7 +34,7 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
         const isElsewhere = etcdElsewhere(host.data) !== undefined;
         if (isActive && isElsewhere) return withOthers(why);
         const refusal = refuse(why, [], "lone-controller");
-        return host.data.etcdDatabase || isElsewhere ? refusal : { ...refusal, advice: restoreLoneController() };
+        return host.data.etcdDatabase || isElsewhere ? refusal : { ...refusal, advice: RESTORE_LONE_CONTROLLER };
     }
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
