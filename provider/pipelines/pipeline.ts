@@ -68,7 +68,7 @@ export function step<On, Args extends readonly unknown[]>(run: Step<On, Args>, .
 /** Runs steps inside a wrapper that holds a resource or handles their failure. */
 export function around<On>(
     wrapper: (operation: On, run: () => Promise<void>) => Promise<void>,
-    steps: Steps<On>,
+    steps: Steps<NoInfer<On>>,
 ): Action<On> {
     return action(
         (operation: On) => wrapper(operation, () => execute(operation, steps)),

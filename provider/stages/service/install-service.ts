@@ -27,12 +27,11 @@ const NEEDS_TOKEN_AT_START = "v1.35.1+k0s.0";
  * Runs the join with a short-lived token on the host. Whatever happens, the token is of no use to anybody afterwards; where
  * the join failed, its error is the one that counts.
  */
-export async function withJoinToken<T>(operation: HostOperation, join: () => Promise<T>): Promise<T> {
+export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
     const { token, id: tokenId } = await createJoinToken(operation, commandDeadline());
-    let result: T;
     try {
         await operation.target.writeFile(TOKEN_PATH, token, TOKEN_MODE, commandDeadline());
-        result = await join();
+        await join();
     } catch (error) {
         await retireJoinToken(operation, tokenId, commandDeadline()).catch((failure: unknown) => {
             operation.log.line(
@@ -43,7 +42,6 @@ export async function withJoinToken<T>(operation: HostOperation, join: () => Pro
         throw error;
     }
     await retirePatiently(operation, tokenId, commandDeadline());
-    return result;
 }
 
 /** k0s asks the API once, which a controller that joins may take away for a moment; the node is done by now. */

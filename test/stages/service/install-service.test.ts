@@ -46,10 +46,11 @@ const failureOf = async (world: Scene, join: () => Promise<unknown>): Promise<un
 };
 
 describe("a join token", () => {
-    it("is in a file of the host while the join runs, for root alone, and answers what the join does", async () => {
+    it("is in a file of the host while the join runs, for root alone", async () => {
         const world = scene();
-        const answer = await withJoinToken(world.operation, async () => tokenOn(world));
-        assert.equal(answer, JOIN_TOKEN);
+        let duringJoin = "";
+        await withJoinToken(world.operation, async () => (duringJoin = tokenOn(world)));
+        assert.equal(duringJoin, JOIN_TOKEN);
         assert.equal(world.calls[1], `c3 writeFile ${TOKEN_FILE} 600`);
     });
 
@@ -125,7 +126,7 @@ describe("a join token", () => {
             });
         };
         const world = scene({ helper: { invalidateJoinToken } });
-        assert.equal(await withJoinToken(world.operation, async () => "joined"), "joined");
+        await withJoinToken(world.operation, async () => undefined);
         assert.deepEqual(only(world.calls, "c1 invalidate").length, 2);
         assert.match(tokenOn(world), /^# used/);
     });
