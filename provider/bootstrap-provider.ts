@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { asOperation } from "./basics/engine";
 import type { Problem } from "./inputs/shape";
 import { type Bag, bagOf, isMissing, UNKNOWN } from "./model/bag";
+import { incompleteVersion } from "./model/k0s-version";
 import type { NodeProvider } from "./node-provider";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
@@ -49,9 +50,12 @@ function hasNewLogin(olds: Bag, news: Bag): boolean {
 
 function bootstrapFailures({ k0s, mke }: Bag): Problem[] {
     const failures: Problem[] = [];
-    if (k0s !== UNKNOWN && isMissing(bagOf(k0s)["version"])) {
-        failures.push({ property: "k0s.version", reason: 'is required with bootstrap, for example "v1.36.3+k0s.2"' });
-    }
+    const { version } = bagOf(k0s);
+    const versionProblem = isMissing(version)
+        ? 'is required with bootstrap, for example "v1.36.3+k0s.2"'
+        : incompleteVersion(version);
+    if (k0s !== UNKNOWN && versionProblem !== undefined)
+        failures.push({ property: "k0s.version", reason: versionProblem });
     if (!isMissing(bagOf(mke)["keyPath"])) {
         const reason =
             "cannot be combined with bootstrap, which creates plain k0s. MKE clusters are installed and upgraded by mkectl";

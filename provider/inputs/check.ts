@@ -11,6 +11,7 @@ import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
 import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
 import { lifecycleIn } from "../model/intent";
+import { incompleteVersion } from "../model/k0s-version";
 
 export interface CheckResult {
     /** Complete: every default filled in, values that are not known yet untouched. */
@@ -113,9 +114,8 @@ function combinations(inputs: Bag, report: Report): void {
 function upgradeVersion({ upgrade, k0s }: Bag, report: Report): void {
     if (upgrade !== "in-place" || k0s === UNKNOWN) return;
     const { version } = bagOf(k0s);
-    if (version === undefined) report("k0s.version", 'is required with upgrade: "in-place"');
-    else if (typeof version === "string" && /^v[\d.]+$/.test(version))
-        report("k0s.version", `must name the k0s build, such as ${version}+k0s.0`);
+    const problem = version === undefined ? 'is required with upgrade: "in-place"' : incompleteVersion(version);
+    if (problem !== undefined) report("k0s.version", problem);
 }
 
 function logins(inputs: Bag, report: Report): void {

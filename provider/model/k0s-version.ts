@@ -1,6 +1,9 @@
 /** The oldest k0s that is installed on a new node (MKE 4.1). Existing nodes of older versions are still managed. */
 const OLDEST_MINOR = 32;
 
+/** Workers of this release decode the join token at every start (k0s#7202), so they reject a placeholder. */
+export const NEEDS_TOKEN_AT_START = "v1.35.1+k0s.0";
+
 export function minorOf(version: string): Readonly<Record<"major" | "minor" | "patch", number>> | undefined {
     const parts = /^v?(\d+)\.(\d+)\.(\d*)/.exec(version);
     return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]), patch: Number(parts[3]) };
@@ -16,6 +19,12 @@ export function isBeforeMinor(version: string, minor: number): boolean {
 export function unsupportedVersion(version: string): string | undefined {
     if (!isBeforeMinor(version, OLDEST_MINOR)) return undefined;
     return `k0s ${version} would be installed, and new nodes need 1.${OLDEST_MINOR} or newer`;
+}
+
+/** Why the version does not identify a release, or undefined if it does. */
+export function incompleteVersion(version: unknown): string | undefined {
+    if (typeof version !== "string" || !/^v\d[^+]*$/.test(version)) return undefined;
+    return `must name the k0s build, such as ${version}+k0s.0`;
 }
 
 /** Negative if `one` is older. Unlike in semver, the build counts: `+k0s.1` follows `+k0s.0`. */

@@ -1,6 +1,6 @@
 import { bagOf } from "./bag";
 import type { NodeInputs } from "./inputs";
-import { isBeforeMinor, isOlder, minorOf } from "./k0s-version";
+import { isBeforeMinor, isOlder, minorOf, NEEDS_TOKEN_AT_START } from "./k0s-version";
 
 /** On `kube-system` while controllers are being upgraded; holds an `UpgradeRecord`. */
 export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
@@ -41,7 +41,6 @@ export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): Nod
 
 /** Minor versions that can be reached from the one before. 1.34 and 1.37 change etcd's minor version. */
 const MINOR_TARGETS = [35, 36];
-const REJECTS_PLACEHOLDER_TOKEN = "v1.35.1+k0s.0";
 
 /** Why k0s cannot go from one version to the other in one step; undefined if it can. */
 export function upgradePathProblem(from: string, to: string): string | undefined {
@@ -52,7 +51,7 @@ export function upgradePathProblem(from: string, to: string): string | undefined
     if (isOlder(to, from)) return `${path} is a downgrade, which k0s does not support`;
     if (next.minor > old.minor + 1)
         return `${path} skips a minor version; upgrade to ${old.major}.${old.minor + 1} first`;
-    if (to === REJECTS_PLACEHOLDER_TOKEN)
+    if (to === NEEDS_TOKEN_AT_START)
         return `workers of k0s ${to} do not start once their join token is erased; choose a later release`;
     if (next.minor === old.minor || MINOR_TARGETS.includes(next.minor)) return undefined;
     const supported = MINOR_TARGETS.map((minor) => `1.${minor}`).join(" and ");

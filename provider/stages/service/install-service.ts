@@ -8,6 +8,7 @@ import { sharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
 import { namesIn } from "../../model/flags";
+import { NEEDS_TOKEN_AT_START } from "../../model/k0s-version";
 import type { HostOperation, Installation, Machine } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
@@ -20,8 +21,6 @@ const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
 /** Decodable by nobody, recognised by the probe as blank; k0s reads the file only when it must join. */
 const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
-/** Its workers decode the token at every start (k0s#7202), so the invalidated one stays. */
-const NEEDS_TOKEN_AT_START = "v1.35.1+k0s.0";
 
 /**
  * Runs the join with a short-lived token on the host. Whatever happens, the token is of no use to anybody afterwards; where
