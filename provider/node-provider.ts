@@ -75,7 +75,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 run.permissions.remember(kind, withLogins({ ...news, owner }));
             }
             const result = load.diff().diff(olds, news);
-            requireUpgradePath(olds, news);
+            requireUpgradePath(olds, news, result);
             requireInstallableSuccessor(olds, news, result);
             run.program.diffed(load.migrations().migratedOutputs(olds), news, result);
             return result;

@@ -8,6 +8,7 @@ import {
     upgradePathProblem,
     upgradeTarget,
 } from "../model/upgrade";
+import type { DiffResult } from "./diff";
 import type { NodeOutputs } from "./outputs";
 
 const PENDING = "upgrade pending: ";
@@ -36,11 +37,14 @@ export function withoutPendingUpgrade(outs: NodeOutputs): NodeOutputs {
 }
 
 /** For `diff`: fails the preview of an impossible upgrade. Only a changed target counts, because a refresh calls `diff` too. */
-export function requireUpgradePath(olds: Bag, news: Bag): void {
+export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<DiffResult, "replaces">): void {
     const [from, to] = [olds["k0sVersion"], targetIn(news)];
     if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === targetIn(olds)) return;
     const hasNewRuntime = news["role"] !== "controller" && movesToContainerd2(from, to);
-    const what = upgradePathProblem(from, to) ?? (hasNewRuntime ? legacyDropIn(bagOf(news["files"])) : undefined);
+    // A worker's successor is a new installation, however old the worker is. A controller's version is the cluster's.
+    const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
+    const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to);
+    const what = pathProblem ?? (hasNewRuntime ? legacyDropIn(bagOf(news["files"])) : undefined);
     if (what === undefined) return;
     throw new RefusedError({
         stage: "planning the upgrade",

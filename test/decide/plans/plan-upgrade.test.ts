@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
 import { planUpgrade, type Upgrade, type UpgradeSituation } from "../../../provider/decide/plans/plan-upgrade";
+import type { Bag } from "../../../provider/model/bag";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
@@ -169,9 +170,19 @@ describe("upgrade paths", () => {
     it("fail the preview only if the target changes, so that a refresh still works", () => {
         const news = { upgrade: "in-place", k0s: { version: TARGET } };
         const files = { "/etc/k0s/containerd.d/a.toml": { content: "version = 2" } };
-        assert.throws(() => requireUpgradePath({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
-        assert.throws(() => requireUpgradePath({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
-        assert.doesNotThrow(() => requireUpgradePath({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));
+        const update = (olds: Bag, inputs: Bag) => () => requireUpgradePath(olds, inputs, { replaces: [] });
+        assert.throws(update({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
+        assert.throws(update({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
+        assert.doesNotThrow(update({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));
+    });
+
+    it("let a replaced worker skip minor versions, but not go back, and no controller", () => {
+        const news = { upgrade: "in-place", k0s: { version: TARGET } };
+        const replace = (role: string, k0sVersion: string) => () =>
+            requireUpgradePath({ role, k0sVersion }, { ...news, role }, { replaces: ["host"] });
+        assert.doesNotThrow(replace("worker", "v1.33.8+k0s.0"));
+        assert.throws(replace("worker", "v1.36.5+k0s.0"), /downgrade/);
+        assert.throws(replace("controller+worker", "v1.34.3+k0s.0"), /skips a minor/);
     });
 
     it("need a complete target version", () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
+import { messageOf } from "../../../provider/basics/errors";
 import { type Bag, bagOf } from "../../../provider/model/bag";
 import type { Topic } from "../../../provider/model/topics";
 import type { K0sConfig, SimHost, Simulation } from "../../world/sim";
@@ -55,7 +56,8 @@ export class Operator {
     /** `pulumi refresh`, then a `pulumi up` that must be refused with the topic under test. */
     async expectRefusal(): Promise<void> {
         await this.refresh();
-        [this.error = "the run succeeded"] = errorsOf(await this.attempt());
+        // A refusal in the preview rejects the whole run.
+        [this.error = "the run succeeded"] = await this.attempt().then(errorsOf, (error) => [messageOf(error)]);
         assert.ok(this.error.endsWith(`#${this.topic}`), `expected ${this.topic}, got: ${this.error}`);
         if (/systemctl start k0scontroller|start (k0s on|it manually)/.test(this.error))
             assert.match(this.error, /only if it still has its etcd database/);

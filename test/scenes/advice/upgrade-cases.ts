@@ -4,6 +4,7 @@ import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
 import type { AdviceCase, Operator } from "./operator";
 
+const OLDEST = "v1.34.3+k0s.0";
 const PREVIOUS = "v1.35.2+k0s.0";
 
 /** Adopts every node, then sets the target version in the program. */
@@ -33,7 +34,40 @@ async function failFirstController(operator: Operator): Promise<string> {
     return failed;
 }
 
+/** Upgrades the controller twice without its worker, then asks the worker to catch up in one step. */
+async function leaveWorkerBehind(operator: Operator): Promise<void> {
+    const { sim } = operator;
+    await operator.adopt("w1");
+    await operator.adopt("c1");
+    for (const version of [PREVIOUS, K0S_VERSION]) await operator.adopt("c1", upgradeTo(sim, version));
+    operator.declare("w1", upgradeTo(sim, K0S_VERSION));
+    await operator.expectRefusal();
+}
+
 export const UPGRADE_CASES: readonly AdviceCase[] = [
+    {
+        topic: "upgrade-refused",
+        title: "upgrading a worker one minor version at a time",
+        version: OLDEST,
+        running: ["w1"],
+        async play(operator, sim) {
+            await leaveWorkerBehind(operator);
+            await operator.adopt("w1", upgradeTo(sim, `v${operator.quote(/upgrade to (\S+) first/)}.2+k0s.0`));
+            operator.declare("w1", upgradeTo(sim, K0S_VERSION));
+        },
+    },
+    {
+        topic: "upgrade-refused",
+        title: "replacing a worker that is two minor versions behind",
+        version: OLDEST,
+        running: ["w1"],
+        async play(operator, sim) {
+            await leaveWorkerBehind(operator);
+            await operator.adopt("w1", { triggers: ["reinstall"] });
+            await operator.wait();
+            assert.equal(runningVersion(sim.find("w1")), K0S_VERSION);
+        },
+    },
     {
         topic: "upgrade-refused",
         title: "converting a worker's containerd drop-in",
