@@ -34,6 +34,9 @@ export class OtherClusterError extends RefusedError {
 /** No listed host is a controller, and no pin names a cluster. */
 export class NoClusterError extends RefusedError {}
 
+/** No listed host is a controller, but the program or the state names a cluster. */
+export class ClusterNotFoundError extends RefusedError {}
+
 /** A controller that cannot help, and why. */
 export interface Skipped {
     readonly host: string;
@@ -97,7 +100,8 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
               : otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway)),
     };
     if (isNew) return new NoClusterError(details);
-    return skipped.some(({ retryable }) => retryable) ? new ConnectionError(details) : new RefusedError(details);
+    if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
+    return isNobody ? new ClusterNotFoundError(details) : new RefusedError(details);
 }
 
 function whyNobody(named: number, isNew: boolean): string {

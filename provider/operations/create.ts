@@ -8,8 +8,8 @@ import { foundHalfMade } from "./found";
 import { Prefetch } from "./prefetch";
 import type { Node } from "./session";
 import { addAsSuccessor } from "./succession";
-import { NoClusterError } from "../cluster/no-helper";
-import { bootstrapWith, ticketSpent } from "./bootstrap/first-controller";
+import { bootstrapWith } from "./bootstrap/first-controller";
+import { explainNotBootstrapped } from "./bootstrap/not-bootstrapped";
 import { reportVersion } from "./rolling-upgrade";
 
 /**
@@ -33,6 +33,6 @@ async function add(node: Node, given: GivenInputs, prefetch: Prefetch): Promise<
     };
     const knowledge = { state: mark, isNew: true } as const;
     return addAsSuccessor({ node, mark, knowledge, remembered: {}, failed, prefetch }).catch((error: unknown) => {
-        throw ticket !== undefined && error instanceof NoClusterError ? ticketSpent(ticket, error) : error;
+        throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });
 }

@@ -44,10 +44,19 @@ const MAKE_BLANK =
     "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
     `${START_ONLY_WITH_DATA} For a new cluster, every listed host must be reachable and blank.`;
 
+/** The inputs by which a program states that its cluster exists already. */
+export function inputsRequiringCluster({ cluster, adopt }: NodeInputs): string[] {
+    return [
+        ...(cluster.id === undefined ? [] : ["`cluster.id`"]),
+        ...(cluster.caFingerprint === undefined ? [] : ["`cluster.caFingerprint`"]),
+        ...(adopt === "required" ? ['`adopt: "required"`'] : []),
+    ];
+}
+
 /** Why the program or the state rules a bootstrap out. `knownCluster`: the ID that the state links to these hosts. */
-export function declaredCluster({ cluster, adopt }: NodeInputs, knownCluster?: string): string | undefined {
-    if (cluster.id !== undefined || cluster.caFingerprint !== undefined) return "the program pins an existing cluster";
-    if (adopt === "required") return 'adopt is "required"';
+export function declaredCluster(inputs: NodeInputs, knownCluster?: string): string | undefined {
+    const names = inputsRequiringCluster(inputs);
+    if (names.length > 0) return `the program requires an existing cluster (${names.join(", ")})`;
     return knownCluster && `the state has nodes of cluster ${knownCluster}`;
 }
 

@@ -1,6 +1,5 @@
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
-import { RefusedError } from "../../basics/errors";
 import {
     type BootstrapDecision,
     type BootstrapPlan,
@@ -10,7 +9,6 @@ import {
 import { isRefusal, type Refusal } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, type Ticket, ticketOn } from "../../model/bootstrap";
 import type { NodeInputs } from "../../model/inputs";
-import { shellWord } from "../../basics/shell";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import type { Founder } from "../../stages/service/first-controller";
 import type { Addition } from "../add-node";
@@ -104,16 +102,4 @@ export async function dryRunBootstrap(inputs: NodeInputs): Promise<BootstrapDryR
     const plan = planBootstrap(await survey(target, inputs), inputs);
     if (plan.kind !== "bootstrap") return plan;
     return { ...plan, steps: bootstrapController.titles(founderOf(target, inputs, plan), {}) };
-}
-
-/** Replaces the advice to set `bootstrap`, for a component that has it set. */
-export function ticketSpent({ urn }: Ticket, { details }: RefusedError): RefusedError {
-    return new RefusedError({
-        ...details,
-        what: "no listed host runs a controller, and this host holds no bootstrap ticket: a stack creates its cluster only once",
-        advice:
-            "If the cluster runs on other hosts, add one of them to `cluster.controllers`. If it is lost, restore a backup. " +
-            `If the stack has no nodes, create a new, empty cluster with \`pulumi up --replace ${shellWord(urn)}\`.`,
-        topic: "bootstrap-spent",
-    });
 }

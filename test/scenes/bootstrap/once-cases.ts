@@ -123,11 +123,27 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             site.sim.balancer("10.91.0.9", ["c1", "c6"]);
             const k0sConfig = { spec: { api: { externalAddress: "10.91.0.9" } } };
             await assertRefused(site, () => site.tryUp(ONE, { k0sConfig }), REFUSED, /an API server responds/);
-            await assertRefused(
-                site,
-                () => site.tryUp(ONE, { cluster: { id } }),
-                /none of the controllers can be used/,
-            );
+            await assertRefused(site, () => site.tryUp(ONE, { cluster: { id } }), SPENT, /`cluster\.id`/);
+        },
+    },
+    {
+        title: "names the inputs that keep a destroyed stack from creating a cluster again @long",
+        topic: "bootstrap-spent",
+        async play(site) {
+            await site.up(ONE, { onDestroy: "reset" });
+            const { id } = site.sim.cluster;
+            await site.destroy();
+            const caFingerprint = `sha256:${"0".repeat(64)}`;
+            for (const [inputs, advice] of [
+                [{ cluster: { id } }, /remove `cluster\.id` and run `pulumi up --replace/],
+                [{ cluster: { caFingerprint } }, /remove `cluster\.caFingerprint` and run/],
+                [{ adopt: "required" }, /remove `adopt: "required"` and run/],
+            ] as const) {
+                await assertRefused(site, () => site.tryUp(ONE, inputs), advice, SPENT);
+            }
+            site.stack.state.delete(TICKET);
+            await site.up(ONE);
+            assert.equal(site.founded, 2);
         },
     },
     {
