@@ -23,10 +23,11 @@ export type NodeUpgrade = Upgrade & NodeUpdate;
 /** Restarts one node with the staged binary and proves its health (safety.md 26). */
 export const upgradeNode = pipeline(({ kind }: HostOperation, plan: NodeUpgrade) => [
     checkVersions,
+    // Before any change, so that a restored cluster has no cordon and no upgrade in progress.
+    plan.isFirst && step(backUpBefore, "upgrade"),
     around(asRolloutStep, [
         step(recordUpgrade, plan),
         plan.drain && drain,
-        plan.isFirst && step(backUpBefore, "upgrade"),
         plan.restart && step(switchVersion, plan),
         waitForRestarted,
         verifyRestarted,

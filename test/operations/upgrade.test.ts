@@ -71,6 +71,17 @@ describe("upgrading a node", function () {
         assert.equal(log.filter((line) => line.includes("the Kubernetes API is unavailable")).length, 1);
     });
 
+    it("neither cordons nor marks the first controller if its backup fails", async () => {
+        world = await World.start(["c2"]);
+        const { sim } = world;
+        const { id, outs } = await world.create("c1");
+        for (const host of sim.hosts) host.failing.set("backup", "the disk is full");
+        await assert.rejects(world.update("c1", id, outs, upgradeTo(sim, NEXT_PATCH)), /the disk is full/);
+        assert.notEqual(sim.cluster.store.get(RESOURCES.nodes, "c1")?.spec?.["unschedulable"], true);
+        assert.deepEqual(upgradeLeftovers(sim), ["k0s.pulumi-mke-next"]);
+        assert.deepEqual((await world.refresh("c1", { id, outs }))["drift"], []);
+    });
+
     it("restores the running binary if the upgrade is abandoned between the swap and the restart", async () => {
         world = await World.start([]);
         const c1 = world.sim.find("c1");
