@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { type K0sConfig, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi-mke";
 import { parseDocument } from "yaml";
 import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT_FLAGS, textOf, WORKER_FLAGS } from "./machines";
 
@@ -37,11 +37,16 @@ export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
 }
 
 /** A program that bootstraps these machines, and upgrades them if `k0s` changes. */
-export function clusterProgram({ controllers, workers, nodeLocal }: Layout, k0s: K0sBinary): PulumiFn {
+export function clusterProgram(
+    { controllers, workers, nodeLocal }: Layout,
+    k0s: K0sBinary,
+    inputs: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts"> = {},
+): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(machines.map(({ name, address }) => [name, address]));
     return async () => {
         const shared = {
+            ...inputs,
             k0s,
             upgrade: "in-place",
             connection: { user: "root", privateKey: await labKey() },
