@@ -22,7 +22,8 @@ const load = {
 export const bootstrapProvider: NodeProvider = {
     check(_olds, news) {
         const { inputs, failures } = load.check().check("controller", news);
-        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news)] });
+        const isNew = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
+        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news).filter(isNew)] });
     },
     diff: (_id, olds, news) =>
         Promise.resolve({ changes: hasNewLogin(olds, news), replaces: [], deleteBeforeReplace: false }),

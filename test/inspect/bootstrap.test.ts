@@ -71,11 +71,13 @@ describe("before a bootstrap", function () {
         assert.match(failures[1]?.reason ?? "", /installed and upgraded by mkectl/);
     });
 
-    it("the preview rejects a version that names no release", async () => {
-        const { failures } = await bootstrapProvider.check({}, { ...inputsOf("c1"), k0s: { version: "v1.36.3" } });
-        assert.deepEqual(failures, [
-            { property: "k0s.version", reason: "must name the k0s build, such as v1.36.3+k0s.0" },
-        ]);
+    it("the preview rejects a version that names no release, once", async () => {
+        for (const upgrade of ["never", "in-place"]) {
+            const inputs = { ...inputsOf("c1"), upgrade, k0s: { version: "v1.36.3" } };
+            assert.deepEqual((await bootstrapProvider.check({}, inputs)).failures, [
+                { property: "k0s.version", reason: "must name the k0s build, such as v1.36.3+k0s.0" },
+            ]);
+        }
     });
 
     it("adoption warns about another tool's first controller, and not about a joined one", async () => {
