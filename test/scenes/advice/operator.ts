@@ -57,7 +57,9 @@ export class Operator {
     async expectRefusal(): Promise<void> {
         await this.refresh();
         // A refusal in the preview rejects the whole run.
-        [this.error = "the run succeeded"] = await this.attempt().then(errorsOf, (error) => [messageOf(error)]);
+        [this.error = "the run succeeded"] = await this.attempt().then(errorsOf, (error: unknown) => [
+            messageOf(error),
+        ]);
         assert.ok(this.error.endsWith(`#${this.topic}`), `expected ${this.topic}, got: ${this.error}`);
         if (/systemctl start k0scontroller|start (k0s on|it manually)/.test(this.error))
             assert.match(this.error, /only if it still has its etcd database/);
