@@ -1,12 +1,12 @@
 /** Records the states of this release; see README.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Simulation } from "../../world/sim";
+import { K0S_VERSION, type Simulation } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
-import { recordingOf, writeRecording } from "./recording";
-import { programOf, resourceOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
+import { isRecorded, recordingOf, writeRecording } from "./recording";
+import { programOf, resourceOf, type Scene, type SceneName, SCENES, startCluster, startMachines } from "./scenes";
 
 async function record(pulumi: string, release: string, name: SceneName): Promise<string> {
     const scene: Scene = SCENES[name];
@@ -26,12 +26,27 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
 }
 
 async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
+    if (scene.isBootstrapped !== true) startCluster(sim);
+    if (scene.upgradesTo !== undefined) return playUpgrade(scene, sim, engine);
     for (const name of scene.half) sim.find(name).failing.set("install-service", "no space left on device");
     const up = engine.up(programOf(scene, sim.connectionArgs("c1")));
     await (scene.half.length === 0 ? up : up.then(unexpected, () => undefined));
     if (scene.stopped.length === 0) return;
     for (const name of scene.stopped) sim.find(name).stopService();
     await engine.refresh();
+}
+
+async function playUpgrade(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
+    const connection = sim.connectionArgs("c1");
+    await engine.up(programOf({ ...scene, upgradesTo: K0S_VERSION }, connection));
+    const program = programOf(scene, connection);
+    if (scene.defersWorkers !== true) {
+        await engine.up(program);
+        return;
+    }
+    for (const machines of [scene.workers, scene.controllers]) {
+        await engine.up(program, { target: machines.map((name) => `**::${resourceOf(scene, name)}`) });
+    }
 }
 
 function unexpected(): never {
@@ -42,8 +57,9 @@ async function main(): Promise<void> {
     const pulumi = findPulumi();
     if (pulumi === undefined) throw new Error("there is no Pulumi CLI on PATH or in ~/.pulumi");
     const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
+    const release = process.argv[2] ?? version;
     for (const name of Object.keys(SCENES) as SceneName[]) {
-        process.stdout.write(`${await record(pulumi, version, name)}\n`);
+        if (!isRecorded(release, name)) process.stdout.write(`${await record(pulumi, release, name)}\n`);
     }
 }
 

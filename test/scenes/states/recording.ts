@@ -1,10 +1,10 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import { k0sProgram, RESOURCES, type Simulation } from "../../world/sim";
 import { versionOfProgram } from "../../world/sim/model/k0s-program";
 import { root } from "../../world/support/root";
-import { CUSTOM, type SceneName } from "./scenes";
+import { CUSTOM, type SceneName, startCluster } from "./scenes";
 
 const FOLDER = join(root, "test", "scenes", "states");
 /** What a removal looks at or takes away outside k0s's data directory. */
@@ -86,9 +86,12 @@ function withoutPlaces(state: Deployment): Deployment {
 
 /** k0s runs on the machines on which it ran, in the cluster of the simulation. */
 export function settleMachines(sim: Simulation, machines: Recording["machines"]): void {
-    for (const [name, { unit, files }] of Object.entries(machines)) {
-        if (unit === undefined || sim.find(name).units.installed !== undefined) continue;
-        sim.addSettled(name, unit === "k0sworker" ? "worker" : "controller+worker", {}, flagsIn(files[MARKER]));
+    for (const [name, { unit, k0s, files }] of Object.entries(machines)) {
+        if (k0s !== undefined) sim.find(name).files.write(K0S_PATH, k0sProgram(k0s), 0o755);
+        if (unit === undefined) continue;
+        const flags = flagsIn(files[MARKER]);
+        if (name === "c1") startCluster(sim, flags);
+        else sim.addSettled(name, unit === "k0sworker" ? "worker" : "controller+worker", {}, flags);
     }
 }
 
@@ -99,9 +102,8 @@ function flagsIn(marker = "{}"): readonly string[] {
 
 /** Our marks on machines and Nodes. */
 export function mark(sim: Simulation, { machines, nodes }: Pick<Recording, "machines" | "nodes">): void {
-    for (const [name, { k0s, files }] of Object.entries(machines)) {
+    for (const [name, { files }] of Object.entries(machines)) {
         const host = sim.find(name);
-        if (k0s !== undefined) host.files.write(K0S_PATH, k0sProgram(k0s), 0o755);
         for (const [path, content] of Object.entries(files)) host.files.write(path, content, 0o600);
     }
     for (const [name, recorded] of Object.entries(nodes)) {
@@ -121,6 +123,10 @@ export function releases(): string[] {
         .filter((entry) => entry.isDirectory())
         .map((entry) => entry.name)
         .sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+}
+
+export function isRecorded(release: string, scene: SceneName): boolean {
+    return existsSync(fileOf(release, scene));
 }
 
 export function readRecording(release: string, scene: SceneName): Recording {

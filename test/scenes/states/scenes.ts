@@ -1,6 +1,7 @@
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type ConnectionArgs, MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
-import { type Simulation, startSimulation } from "../../world/sim";
+import { K0S_VERSION, type Simulation, startSimulation } from "../../world/sim";
+import { publishRelease } from "../../world/sim/release";
 
 /** Machines of every scene, by their names in the simulation; c1 is the first controller. */
 export const MACHINES = { c1: "10.77.0.11", c2: "10.77.0.12", c3: "10.77.0.13", w1: "10.77.0.21" } as const;
@@ -9,6 +10,8 @@ export type Machine = keyof typeof MACHINES;
 /** Where kubelets reach the API, whichever controllers there are. */
 const BALANCER = "10.77.0.1";
 const SPEED = 30;
+const K0S_CONFIG = { spec: { api: { externalAddress: BALANCER } } } as const;
+const UPGRADE_TARGET = "v1.36.4+k0s.0";
 
 export interface Scene {
     /** Resources of its program, by the machine they are for. */
@@ -24,6 +27,12 @@ export interface Scene {
     readonly components?: "lists" | "records";
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
+    /** The control plane component creates the cluster on blank machines. */
+    readonly isBootstrapped?: true;
+    /** The `k0s.version` that the components upgrade to, after a first run with the simulation's default version. */
+    readonly upgradesTo?: string;
+    /** Runs the upgrade for the workers first, which defer, and then for the controllers only. */
+    readonly defersWorkers?: true;
 }
 
 export const CUSTOM = {
@@ -54,6 +63,15 @@ export const SCENES = {
     "component-lists": { ...JOINED, components: "lists" },
     "component-records": { ...JOINED, components: "records" },
     customized: { ...JOINED, isCustomized: true },
+    bootstrapped: { ...JOINED, components: "records", isBootstrapped: true },
+    upgraded: { ...JOINED, components: "records", upgradesTo: UPGRADE_TARGET },
+    "upgrade-deferred": {
+        ...JOINED,
+        components: "records",
+        upgradesTo: UPGRADE_TARGET,
+        defersWorkers: true,
+        status: { ...JOINED.status, w1: "degraded" },
+    },
     degraded: {
         controllers: ["c1"],
         workers: ["w1"],
@@ -79,16 +97,21 @@ export function resourceOf({ components }: Scene, machine: string): string {
     return `${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
 }
 
-/** Machines of which none but c1 belongs to the cluster; `machineIds`: those they had when the state was recorded. */
+/** Blank machines; `machineIds`: those they had when the state was recorded. */
 export async function startMachines(machineIds: Readonly<Partial<Record<string, string>>> = {}): Promise<Simulation> {
     const sim = await startSimulation({ speed: SPEED });
     for (const [name, address] of Object.entries(MACHINES)) {
         const machineId = machineIds[name];
         sim.host(name, { address, ...(machineId !== undefined && { machineId }) });
     }
-    sim.bootstrapController("c1", { spec: { api: { externalAddress: BALANCER } } });
+    for (const version of [K0S_VERSION, UPGRADE_TARGET]) publishRelease(sim, version);
     sim.balancer(BALANCER, ["c1", "c2", "c3"]);
     return sim;
+}
+
+/** Creates the cluster on c1 without pulumi-mke. */
+export function startCluster(sim: Simulation, flags: readonly string[] = []): void {
+    sim.bootstrapController("c1", K0S_CONFIG, { flags });
 }
 
 /** The cluster in all the ways that a program can say it. */
@@ -132,7 +155,8 @@ export function programOf(
     };
 }
 
-function componentProgram({ controllers, workers, components }: Scene, connection: ConnectionArgs): PulumiFn {
+function componentProgram(scene: Scene, connection: ConnectionArgs): PulumiFn {
+    const { controllers, workers, components, isBootstrapped = false, upgradesTo } = scene;
     const isRecords = components === "records";
     const common = (names: readonly Machine[]) => ({
         hosts: isRecords
@@ -140,11 +164,13 @@ function componentProgram({ controllers, workers, components }: Scene, connectio
             : names.map((name) => MACHINES[name]),
         connection,
         preflight: { os: false, minDiskMiB: false as const },
+        ...(upgradesTo !== undefined && { upgrade: "in-place" as const, k0s: { version: upgradesTo } }),
     });
     return () => {
         const { cluster } = new MkeControlPlane("controller", {
             ...common(controllers),
             ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
+            ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
         });
         new MkeWorkerPool("worker", { ...common(workers), cluster, ...(isRecords && { maxUnavailable: "25%" }) });
         return Promise.resolve();

@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import { afterEach, describe, it } from "mocha";
 import type { Simulation } from "../../world/sim";
@@ -8,9 +6,9 @@ import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { LIGHT_SDK } from "../../world/support/light-sdk";
 import { TIME_LIMIT } from "../e2e/scene";
-import { root } from "../../world/support/root";
+import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
 import { fit, outputsIn } from "./fit";
-import { memberIds, readRecording, type Recording, releases } from "./recording";
+import { isRecorded, memberIds, readRecording, type Recording, releases } from "./recording";
 import { CUSTOM, programOf, resourceOf, type Scene, type SceneName, SCENES, startMachines } from "./scenes";
 
 const pulumi = findPulumi();
@@ -49,14 +47,13 @@ if (pulumi === undefined) {
                 return { sim: started, engine: engine ?? assert.fail(), program: programOf(SCENES[name], login) };
             };
 
-            const sceneNames = (Object.keys(SCENES) as SceneName[]).filter((name) =>
-                existsSync(join(root, "test/scenes/states", release, `${name}.json`)),
-            );
+            const sceneNames = (Object.keys(SCENES) as SceneName[]).filter((name) => isRecorded(release, name));
             for (const name of sceneNames) {
                 const scene: Scene = SCENES[name];
                 const troubled = Object.values(scene.status).filter((status) => status !== "ready").length;
                 const components = scene.components === undefined ? 0 : 2;
-                const resources = scene.controllers.length + scene.workers.length + components;
+                const tickets = scene.isBootstrapped === true ? 1 : 0;
+                const resources = scene.controllers.length + scene.workers.length + components + tickets;
                 const isLong = name === "joined" && release === newest ? "" : " @long";
 
                 it(`is no reason to touch a node that is ready (${name})`, async () => {
@@ -112,10 +109,14 @@ if (pulumi === undefined) {
                     const { sim, engine, program } = await setUp(name);
                     assert.equal((await engine.up(program)).changes["update"], troubled);
                     for (const resource of Object.keys(scene.status)) {
-                        assert.equal((await engine.outputsOf(resource))["status"], "ready");
+                        assert.equal((await engine.outputsOf(resourceOf(scene, resource)))["status"], "ready");
                         assert.equal(sim.find(resource).units.installed?.active, "active");
                     }
                     assert.deepEqual(Object.keys(memberIds(sim)).sort(), [...scene.controllers]);
+                    if (scene.upgradesTo !== undefined) {
+                        assert.deepEqual(new Set(sim.hosts.map(runningVersion)), new Set([scene.upgradesTo]));
+                        assert.deepEqual(upgradeLeftovers(sim), []);
+                    }
                     sim.assertInvariants();
                 });
             }
