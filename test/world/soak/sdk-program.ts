@@ -3,7 +3,7 @@ import { type Bag, bagOf, isBag } from "../../../provider/model/bag";
 import { isMarkedSecret, known, listen } from "../support/mocks";
 import type { Program, UpOptions } from "./stack";
 
-export interface Registrations extends Required<Pick<UpOptions, "dependencies">> {
+export interface Registrations extends Required<Pick<UpOptions, "dependencies">>, Pick<UpOptions, "programError"> {
     readonly program: Program;
 }
 
@@ -11,7 +11,14 @@ export interface Registrations extends Required<Pick<UpOptions, "dependencies">>
 let queue: Promise<unknown> = Promise.resolve();
 
 /** Runs a program against the real SDK classes and returns what they tell the engine. `declare` returns the nodes. */
-export function register(stack: string, declare: () => readonly pulumi.Resource[]): Promise<Registrations> {
+export async function register(stack: string, declare: () => readonly pulumi.Resource[]): Promise<Registrations> {
+    const registrations = await tryRegister(stack, declare);
+    if (registrations.programError !== undefined) throw registrations.programError;
+    return registrations;
+}
+
+/** Like `register`, for a program that may throw: the nodes that it has yielded by then still reach the engine. */
+export function tryRegister(stack: string, declare: () => Iterable<pulumi.Resource>): Promise<Registrations> {
     const result = queue.then(async () => {
         const program = new Map<string, Bag>();
         const newResource: pulumi.runtime.Mocks["newResource"] = ({ name, type, custom, inputs }) => {
@@ -22,8 +29,16 @@ export function register(stack: string, declare: () => readonly pulumi.Resource[
         };
         await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, "project", stack, false, "organization");
         const told = listen();
-        await Promise.all(declare().map(({ urn }) => known(urn)));
-        return { program, dependencies: new Map([...told].map(([name, { waitsFor }]) => [name, waitsFor])) };
+        const nodes: pulumi.Resource[] = [];
+        let programError: Error | undefined;
+        try {
+            for (const node of declare()) nodes.push(node);
+        } catch (error) {
+            programError = error as Error;
+        }
+        await Promise.all(nodes.map(({ urn }) => known(urn)));
+        const dependencies = new Map([...told].map(([name, { waitsFor }]) => [name, waitsFor]));
+        return { program, dependencies, ...(programError !== undefined && { programError }) };
     });
     queue = result;
     return result;

@@ -1,10 +1,11 @@
-import assert from "node:assert/strict";
 import { type Bag, bagOf, textOf } from "../../../provider/model/bag";
 import { kindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
+import { Command, type Outcome, type UpOptions } from "./command";
 import type { Edit } from "./planted-faults";
-import { ProviderProcess } from "./process";
+
+export type { Outcome, UpOptions };
 
 /** A node in the state of a stack. */
 interface Kept {
@@ -14,52 +15,19 @@ interface Kept {
     readonly dependsOn: readonly string[];
     /** Its last create or update came to an end with an error: the next `up` updates it without any difference. */
     readonly isUnfinished: boolean;
+    /** A delete-first replacement has deleted it. The next `up` replaces it whatever `diff` returns, and a refresh skips it. */
+    readonly isPendingReplacement?: boolean;
 }
 
-/** What a command did with one node. */
-export interface Outcome {
-    readonly node: string;
-    readonly what: "create" | "read" | "update" | "delete";
-    readonly error: Error | undefined;
-}
+type Resource = [name: string, kept: Kept];
 
 /** Of a program, by the names of the nodes. */
 export type Program = ReadonlyMap<string, Bag>;
 
-export interface UpOptions {
-    /** The resources that each one depends on, by name. They must precede it in the program. */
-    readonly dependencies?: ReadonlyMap<string, readonly string[]>;
-    /** As `--continue-on-error`: a failure skips only the steps that depend on it. */
-    readonly continueOnError?: boolean;
-    /** As `--target`: the provider receives no call for other resources. */
-    readonly targets?: readonly string[];
-    readonly env?: NodeJS.ProcessEnv;
-}
-
-/** `pulumi up` or `pulumi refresh`, in a process of its own, which remembers nothing. */
-class Command {
-    readonly process: ProviderProcess;
-    readonly outcomes: Outcome[] = [];
-    readonly end: Promise<void>;
-    stop: () => void = () => undefined;
-    isKilled = false;
-
-    constructor(
-        edits: readonly Edit[],
-        readonly options: UpOptions,
-    ) {
-        this.process = new ProviderProcess(edits, options.env);
-        this.end = new Promise((resolve) => (this.stop = resolve));
-    }
-
-    isTargeted(name: string): boolean {
-        return this.options.targets?.includes(name) ?? true;
-    }
-
-    /** After a failure the engine lets running steps finish and starts no new ones. */
-    get isAborted(): boolean {
-        return this.options.continueOnError !== true && this.outcomes.some(({ error }) => error !== undefined);
-    }
+/** What the engine has decided for a registered resource. */
+interface Plan {
+    readonly goal: Pick<Kept, "inputs" | "dependsOn" | "isUnfinished">;
+    readonly action: "none" | "update" | "create" | "delete and create";
 }
 
 /** What Pulumi's engine does around the provider: the same calls in the same order, and the state that it keeps. */
@@ -80,31 +48,33 @@ export class Stack {
     /** Creates and updates in dependency order, then deletes in reverse order. Independent steps run in parallel. */
     up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
+            const snapshot = this.resources();
             const steps = new Map<string, Promise<boolean>>();
             for (const [name, args] of program) {
                 if (!command.isTargeted(name)) continue;
                 const dependsOn = options.dependencies?.get(name) ?? [];
-                const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(
-                    (results) =>
-                        results.every(Boolean) &&
-                        !command.isAborted &&
-                        this.apply(command, name, this.withTicket(args), dependsOn),
-                );
+                const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(async (results) => {
+                    if (command.isAborted) return false;
+                    // A resource whose dependency failed is still checked and diffed; only its steps are skipped.
+                    const plan = await this.plan(command, name, this.withTicket(args), dependsOn);
+                    return plan !== undefined && results.every(Boolean) && this.apply(command, name, plan);
+                });
                 steps.set(name, step);
             }
             await Promise.all(steps.values());
-            await this.removeAll(command, program);
+            if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
 
     refresh(): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const readOne = ([node, kept]: [string, Kept]): Promise<boolean> =>
+            const readOne = ([node, kept]: Resource): Promise<boolean> =>
                 this.step(command, { node, what: "read", before: kept }, async () => {
                     const { id, props } = await providerOf(command, node, kept.outs).read(kept.id, kept.outs);
                     return id === undefined || props === undefined ? undefined : { ...kept, id, outs: props };
                 });
-            await Promise.all(this.resources().map(readOne));
+            const existing = this.resources().filter(([, kept]) => kept.isPendingReplacement !== true);
+            await Promise.all(existing.map(readOne));
         });
     }
 
@@ -136,8 +106,8 @@ export class Stack {
         return command.outcomes;
     }
 
-    private resources(): [string, Kept][] {
-        return [...this.state, ...[...this.replaced].map(([kept, name]): [string, Kept] => [name, kept])];
+    private resources(): Resource[] {
+        return [...this.state, ...[...this.replaced].map(([kept, name]): Resource => [name, kept])];
     }
 
     /** The program ran against mocks, which use the name of the bootstrap resource as its ID. */
@@ -149,52 +119,90 @@ export class Stack {
             : { ...args, intent: { ...intent, ticket: { id: this.state.get(textOf(id))?.id, urn } } };
     }
 
-    private async apply(command: Command, node: string, args: Bag, dependsOn: readonly string[]): Promise<boolean> {
+    /** Calls `check` and `diff`. Returns undefined if one of them fails, which aborts the run. */
+    private async plan(
+        command: Command,
+        node: string,
+        args: Bag,
+        dependsOn: readonly string[],
+    ): Promise<Plan | undefined> {
         const provider = providerOf(command, node, args);
         const kept = this.state.get(node);
-        const { inputs, failures } = await provider.check(kept?.inputs ?? {}, args);
-        assert.deepEqual(failures, [], "the program is one that the provider takes");
-        const goal = { inputs, dependsOn, isUnfinished: false };
-        const create = (): Promise<boolean> =>
-            this.step(command, { node, what: "create", goal }, async () => ({
-                ...goal,
-                ...(await provider.create(inputs)),
-            }));
-        if (kept === undefined) return create();
-
-        const { changes, replaces, deleteBeforeReplace } = await provider.diff(kept.id, kept.outs, inputs);
-        if (replaces.length > 0) {
+        let what: Outcome["what"] = "check";
+        const check = async (olds: Bag): Promise<Plan["goal"]> => {
+            what = "check";
+            const { inputs, failures } = await provider.check(olds, args);
+            if (failures.length === 0) return { inputs, dependsOn, isUnfinished: false };
+            throw new Error(failures.map(({ property, reason }) => `${property}: ${reason}`).join("\n"));
+        };
+        try {
+            const goal = await check(kept?.inputs ?? {});
+            if (kept === undefined) return { goal, action: "create" };
+            what = "diff";
+            const { changes, replaces, deleteBeforeReplace } = await provider.diff(kept.id, kept.outs, goal.inputs);
+            if (replaces.length === 0 && kept.isPendingReplacement !== true)
+                return { goal, action: changes || kept.isUnfinished ? "update" : "none" };
             // The engine checks a replacement again, without the old inputs.
-            await provider.check({}, args);
-            if (deleteBeforeReplace && (!(await this.remove(command, node, kept)) || command.isAborted)) return false;
-            return create();
+            return { goal: await check({}), action: deleteBeforeReplace ? "delete and create" : "create" };
+        } catch (error) {
+            command.outcomes.push({ node, what, error: error as Error });
+            return undefined;
         }
-        if (!changes && !kept.isUnfinished) {
+    }
+
+    private async apply(command: Command, node: string, { goal, action }: Plan): Promise<boolean> {
+        if (command.isAborted) return false;
+        const provider = providerOf(command, node, goal.inputs);
+        const kept = this.state.get(node);
+        if (kept === undefined || action === "create") {
+            return this.step(command, { node, what: "create", goal }, async () => ({
+                ...goal,
+                ...(await provider.create(goal.inputs)),
+            }));
+        }
+        if (action === "delete and create") {
+            if (kept.isPendingReplacement !== true && !(await this.remove(command, node, kept))) return false;
+            this.state.delete(node);
+            const isCreated = await this.apply(command, node, { goal, action: "create" });
+            if (!this.state.has(node)) this.state.set(node, { ...kept, isPendingReplacement: true });
+            return isCreated;
+        }
+        if (action === "none") {
             this.state.set(node, { ...kept, ...goal });
             return true;
         }
         return this.step(command, { node, what: "update", before: kept, goal }, async () => {
-            const { outs } = await provider.update(kept.id, kept.outs, inputs);
+            const { outs } = await provider.update(kept.id, kept.outs, goal.inputs);
             return { ...goal, id: kept.id, outs };
         });
     }
 
-    /** In batches: a resource is deleted once no other deleted resource depends on it. */
-    private async removeAll(command: Command, program: Program): Promise<void> {
-        const attempted = new Set<Kept>();
+    /** In batches: a resource is deleted once no other deleted resource depends on it. `snapshot`: the state before the run. */
+    private async removeAll(command: Command, program: Program, snapshot: readonly Resource[]): Promise<void> {
+        const failed = new Set(command.failures.map(({ node }) => node));
+        const skipped = new Set<Kept>();
+        const skipDependencies = ({ dependsOn }: Kept): void => {
+            for (const [name, kept] of snapshot) {
+                if (!dependsOn.includes(name) || skipped.has(kept)) continue;
+                skipped.add(kept);
+                skipDependencies(kept);
+            }
+        };
+        for (const [name, kept] of snapshot) if (failed.has(name)) skipDependencies(kept);
         while (!command.isAborted) {
             const left = this.resources().filter(([name, kept]) => !program.has(name) || this.replaced.has(kept));
             const needed = new Set(left.flatMap(([, { dependsOn }]) => dependsOn));
             const batch = left.filter(
-                ([name, kept]) => command.isTargeted(name) && !needed.has(name) && !attempted.has(kept),
+                ([name, kept]) => command.isTargeted(name) && !needed.has(name) && !skipped.has(kept),
             );
             if (batch.length === 0) return;
-            for (const [, kept] of batch) attempted.add(kept);
+            for (const [, kept] of batch) skipped.add(kept);
             await Promise.all(batch.map(([name, kept]) => this.remove(command, name, kept)));
         }
     }
 
-    private remove(command: Command, node: string, before: Kept): Promise<boolean> {
+    private async remove(command: Command, node: string, before: Kept): Promise<boolean> {
+        if (before.isPendingReplacement === true && !this.replaced.has(before)) return this.state.delete(node);
         return this.step(command, { node, what: "delete", before }, async () => {
             await providerOf(command, node, before.outs).delete(before.id, before.outs);
             return undefined;
@@ -235,7 +243,7 @@ export class Stack {
 
 interface Step extends Omit<Outcome, "error"> {
     readonly before?: Kept;
-    readonly goal?: Pick<Kept, "inputs" | "dependsOn">;
+    readonly goal?: Plan["goal"];
 }
 
 function providerOf({ process }: Command, name: string, { role }: Bag): NodeProvider {

@@ -1,0 +1,52 @@
+import type { Edit } from "./planted-faults";
+import { ProviderProcess } from "./process";
+
+/** What a command did with one node. A `check` or `diff` is listed only if it failed. */
+export interface Outcome {
+    readonly node: string;
+    readonly what: "check" | "diff" | "create" | "read" | "update" | "delete";
+    readonly error: Error | undefined;
+}
+
+export interface UpOptions {
+    /** The resources that each one depends on, by name. They must precede it in the program. */
+    readonly dependencies?: ReadonlyMap<string, readonly string[]>;
+    /** What the program threw after it had registered its resources. Their steps run, but no final delete does. */
+    readonly programError?: Error;
+    /** As `--continue-on-error`: a failed step skips only the steps that depend on it. */
+    readonly continueOnError?: boolean;
+    /** As `--target`: the provider receives no call for other resources. */
+    readonly targets?: readonly string[];
+    readonly env?: NodeJS.ProcessEnv;
+}
+
+/** `pulumi up` or `pulumi refresh`, in a process of its own, which remembers nothing. */
+export class Command {
+    readonly process: ProviderProcess;
+    readonly outcomes: Outcome[] = [];
+    readonly end: Promise<void>;
+    stop: () => void = () => undefined;
+    isKilled = false;
+
+    constructor(
+        edits: readonly Edit[],
+        readonly options: UpOptions,
+    ) {
+        this.process = new ProviderProcess(edits, options.env);
+        this.end = new Promise((resolve) => (this.stop = resolve));
+    }
+
+    isTargeted(name: string): boolean {
+        return this.options.targets?.includes(name) ?? true;
+    }
+
+    get failures(): Outcome[] {
+        return this.outcomes.filter(({ error }) => error !== undefined);
+    }
+
+    /** The engine lets running steps finish and starts no new ones. `--continue-on-error` does not cover `check` and `diff`. */
+    get isAborted(): boolean {
+        const { continueOnError = false } = this.options;
+        return this.failures.some(({ what }) => !continueOnError || what === "check" || what === "diff");
+    }
+}
