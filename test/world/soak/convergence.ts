@@ -26,7 +26,7 @@ export function differences(sim: Simulation, machines: readonly string[]): strin
         ...compare(
             "Nodes",
             nodes.map(nameOf),
-            kubelets.map(({ hostName }) => hostName),
+            kubelets.map(({ hostName, kubeletName }) => kubeletName ?? hostName),
         ),
         ...etcd.members
             .filter(({ id, learner }) => learner || !etcd.isAlive(id))

@@ -1,4 +1,5 @@
 import type { Change } from "./programs";
+import type { ProgramText } from "./slip-program";
 
 /** A change in the compiled provider: in a file below `provider/`, this text becomes that. */
 export interface Edit {
@@ -19,6 +20,9 @@ export interface Focus {
     readonly moments?: RegExp;
     /** Whether what happens in the midst of a command is the end of its process. */
     readonly kills?: boolean;
+    /** Titles of slips. If set, the life is one of `--mode slips`. */
+    readonly slips?: RegExp;
+    readonly program?: Partial<Pick<ProgramText, "onDestroy" | "minControllers" | "maxUnavailable">>;
 }
 
 export interface Planted {

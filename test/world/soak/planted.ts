@@ -1,5 +1,6 @@
 import { Life } from "./life";
 import { PLANTED, type Planted } from "./planted-faults";
+import { SlipLife } from "./slips";
 
 /** How one planted fault fared. */
 interface Trial {
@@ -29,9 +30,10 @@ export async function runPlanted(
     const tryOne = async (planted: Planted): Promise<Trial> => {
         const { what } = planted;
         const lives = { planted, operations: 0 };
+        const mode = planted.in.slips === undefined ? Life : SlipLife;
         while (lives.operations < operations) {
             const at = place++;
-            const { violations } = await Life.live({ seed: seed + at, place: at }, lives);
+            const { violations } = await mode.live({ seed: seed + at, place: at }, lives);
             if (violations.length > 0)
                 return { what, operations: lives.operations, seen: `${violations[0]} (seed ${seed + at})` };
         }

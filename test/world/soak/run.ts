@@ -1,4 +1,4 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|bootstrap|upgrades] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|bootstrap|upgrades|slips] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { EditLife } from "./edits";
@@ -6,6 +6,7 @@ import { runPlanted } from "./planted";
 import { hurryTime } from "./time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { shorten } from "./shorten";
+import { SlipLife } from "./slips";
 import { UpgradeLife } from "./upgrades";
 import { bootstrapLife } from "./bootstrap";
 
@@ -18,6 +19,7 @@ const MODES = new Map<string, Live>([
     ["edits", (lot, lives) => EditLife.live(lot, lives)],
     ["bootstrap", bootstrapLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
+    ["slips", (lot, lives) => SlipLife.live(lot, lives)],
     [
         "mixed",
         (lot, lives) =>
