@@ -104,8 +104,8 @@ function disagreement(said: readonly Testimony[]): RefusedError {
         advice: sameName
             ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
               "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
-              "`cluster.controllers`. Nothing was changed by this run."
-            : "List controllers of one cluster only, or select the cluster with `cluster.id`. Nothing was changed by this run.",
+              "`cluster.controllers`. Nothing was changed on this node."
+            : "List controllers of one cluster only, or select the cluster with `cluster.id`. Nothing was changed on this node.",
         topic: "second-cluster",
     });
 }

@@ -18,7 +18,7 @@ export function requireOwnEtcd(address: string, status: HostFacts["status"], nod
         what: `${kind}, which is not supported`,
         advice:
             "Controllers join and leave as members of the etcd that k0s runs itself (`spec.storage.type: etcd`, without " +
-            "`externalCluster`), and k0s cannot change the storage of a cluster. Nothing was changed by this run.",
+            "`externalCluster`), and k0s cannot change the storage of a cluster. Nothing was changed on this node.",
         topic: "storage",
     });
 }

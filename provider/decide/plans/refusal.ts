@@ -31,9 +31,9 @@ export function refuse(what: string, evidence: readonly string[], topic?: Topic,
     return { kind: "refuse", what, evidence, lookAgain, ...defined({ topic }) };
 }
 
-/** For a refusal before the first change of a run; `begun`: an earlier one of ours on this node did not end. */
+/** For a refusal before the operation's first change; the run may have changed other nodes. `begun`: this node was changed earlier. */
 export function unchanged(begun: boolean): string {
-    return begun ? "Nothing more was changed." : "Nothing was changed.";
+    return begun ? "Nothing more was changed on this node." : "Nothing was changed on this node.";
 }
 
 /** True for the plan that says no. */
