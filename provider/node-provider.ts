@@ -7,6 +7,7 @@ import { tellingEnd } from "./basics/progress";
 import type { CheckResult } from "./inputs/check";
 import type { DiffResult } from "./state/diff";
 import type { Bag } from "./model/bag";
+import { STORED_MANIFEST } from "./model/manifest";
 import type { NodeOutputs } from "./state/outputs";
 import { toldOnce } from "./basics/told-once";
 import type { Run } from "./run/run";
@@ -59,38 +60,58 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             ? {}
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
+    /** Runs an operation that changes a node, and logs its result. */
+    const change = <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> =>
+        run.turns.watching(() => asOperation(() => tellingEnd(nameOf(bag), didBy, action)));
+    const stored = (outs: NodeOutputs): Bag => {
+        run.declarations.applied(outs);
+        return load.state().encodeOutputs(outs);
+    };
     return {
         async check(olds, news) {
-            const { inputs, failures } = load.check().check(kind, news);
+            const { inputs, failures: invalid } = load.check().check(kind, news);
             run.program.checked(olds, news, inputs);
             run.dependents.checked(news);
-            return { inputs, failures: [...failures, ...versionFailures(olds, inputs)] };
+            run.declarations.checked(kind, olds, news, inputs);
+            const failures = [...invalid, ...versionFailures(olds, inputs)];
+            if (failures.length === 0)
+                await toldOnce(nameOf(news), () => load.review().reviewOf(run).checked(kind, olds, news, inputs));
+            return { inputs, failures };
         },
 
-        async diff(_id, olds, news) {
-            // A resource stays in its cluster: hosts it names from now on belong to those it named before.
-            remember(load.migrations().migratedOutputs(olds), { ...news, clusterId: olds["clusterId"] });
-            // A removal goes by the owner in state, which a rename or a move changes.
-            for (const owner of [olds["owner"], news["owner"]]) {
-                run.permissions.remember(kind, withLogins({ ...news, owner }));
-            }
-            const result = load.diff().diff(olds, news);
-            requireUpgradePath(olds, news, result);
-            requireInstallableSuccessor(olds, news, result);
-            run.program.diffed(load.migrations().migratedOutputs(olds), news, result);
-            return result;
-        },
+        diff: (_id, olds, news) =>
+            toldOnce(nameOf(news), async () => {
+                const old = load.migrations().migratedOutputs(olds);
+                // A removal goes by the owner in state, which a rename or a move changes.
+                for (const owner of [olds["owner"], news["owner"]]) {
+                    run.permissions.remember(kind, withLogins({ ...news, owner }));
+                }
+                const review = load.review().reviewOf(run);
+                const result = load.diff().diff(olds, news, undefined, review.effectOn(old, news));
+                const isReplaced = result.replaces.length > 0;
+                remember(old);
+                requireUpgradePath(olds, news, result);
+                requireInstallableSuccessor(olds, news, result);
+                run.program.diffed(old, news, result);
+                run.declarations.diffed(kind, old, news, isReplaced);
+                await review.diffed(kind, old, news, result);
+                // The controllers that a resource names from now on belong to its cluster. Only a worker's successor may join another.
+                const mayMove = isReplaced && kind === "worker";
+                run.controllers.remember(withLogins({ ...news, clusterId: olds["clusterId"] }), mayMove);
+                return result;
+            }),
 
         async create(inputs) {
             remember(inputs);
-            const { id, outs } = await asOperation(() =>
-                tellingEnd(
-                    nameOf(inputs),
-                    ({ outs: { origin = "created" } }) => origin,
-                    () => load.create().create(run, asChecked(inputs)),
-                ),
+            const given = asChecked(inputs);
+            run.declarations.creating(kind, given.owner);
+            const { clusterId } = run.declarations.resourceOf(given) ?? {};
+            const { id, outs } = await change(
+                inputs,
+                ({ outs: { origin = "created" } }) => origin,
+                () => run.turns.join({ ...given, clusterId }, () => load.create().create(run, given)),
             );
-            return { id, outs: load.state().encodeOutputs(outs) };
+            return { id, outs: stored(outs) };
         },
 
         async read(id, outs) {
@@ -101,29 +122,27 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async update(id, olds, news) {
             remember(news);
-            const kept = readable(olds);
-            const { outs } = await asOperation(() =>
-                tellingEnd(
-                    nameOf(news),
-                    ({ made = "updated" }) => made,
-                    () => load.update().update(run, id, kept, asChecked(news)),
-                ),
+            const [kept, given] = [readable(olds), asChecked(news)];
+            const update = (): ReturnType<Operations["update"]> => load.update().update(run, id, kept, given);
+            const { outs } = await change(
+                news,
+                ({ made = "updated" }) => made,
+                () =>
+                    kept.status === "joining"
+                        ? run.turns.join({ ...given, clusterId: kept.clusterId }, update)
+                        : update(),
             );
-            return { outs: load.state().encodeOutputs(outs) };
+            return { outs: stored(outs) };
         },
 
-        async delete(_id, outs) {
-            await toldOnce(nameOf(outs), async () => {
-                const kept = readable(outs);
-                await asOperation(() =>
-                    tellingEnd(
-                        nameOf(outs),
-                        () => "deleted",
-                        () => load.delete().remove(run, kept),
-                    ),
-                );
-            });
-        },
+        delete: (_id, outs) =>
+            toldOnce(nameOf(outs), () =>
+                change(
+                    outs,
+                    () => "deleted",
+                    () => load.delete().remove(run, readable(outs)),
+                ),
+            ),
     };
 }
 
@@ -131,6 +150,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
 const load = {
     check: () => require("./inputs/check") as typeof import("./inputs/check"),
     diff: () => require("./state/diff") as typeof import("./state/diff"),
+    review: () => require("./preview/review") as typeof import("./preview/review"),
     migrations: () => require("./state/migrations") as typeof import("./state/migrations"),
     state: () => require("./state/outputs") as typeof import("./state/outputs"),
     create: () => require("./operations/create") as Pick<Operations, "create">,
@@ -139,8 +159,8 @@ const load = {
     delete: () => require("./operations/delete") as Pick<Operations, "remove">,
 };
 
-/** Pulumi hands on what `check` answered. */
-function asChecked(inputs: Bag): GivenInputs {
+/** Pulumi passes on what `check` returned. The manifest stays among the inputs, and is not echoed as an output. */
+function asChecked({ [STORED_MANIFEST]: _, ...inputs }: Bag): GivenInputs {
     return inputs as unknown as GivenInputs;
 }
 

@@ -1,5 +1,8 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../provider/basics/defined";
+import type { NodeKind } from "../provider/model/inputs";
+import type { DeclaredGroup } from "../provider/model/manifest";
+import { declareGroup, manifestFor } from "./manifest";
 import { lifecycleIn, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs } from "./args";
 import type { Place } from "./components/hosts";
@@ -9,7 +12,7 @@ import { sdk } from "./program-sdk";
 
 type Settings = Pick<MkeControllerNodeArgs, "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight">;
 
-interface Declaration {
+interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
     readonly places: readonly Place<Settings>[];
     readonly settings: Settings;
@@ -17,6 +20,7 @@ interface Declaration {
     /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
     readonly sharesAddresses?: boolean;
     readonly joinsFirst?: boolean;
+    readonly minControllers?: pulumi.Input<number> | undefined;
     readonly dependents?: Dependents;
 }
 
@@ -33,7 +37,12 @@ const components = new WeakMap<pulumi.Resource, Declared>();
 
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
-    const { name, places, opts, joinsFirst, dependents } = declaration;
+    const { kind, name, places, opts, joinsFirst, minControllers, dependents, sharesAddresses } = declaration;
+    const prefix = ownerIn(`${name}-`, component);
+    declareGroup({
+        ...{ prefix, kind, hosts: places.map(({ key, host }) => ({ key, ...plainHost(host) })), isComponent: true },
+        ...(sharesAddresses === true && { isWholeCluster: true }),
+    });
     const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
     const hosts = hostList(declaration);
     const resolved =
@@ -42,13 +51,13 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
             : sdk.secret(hosts).apply(() => dependents.resolve(component));
     components.set(component, {
         first: { name: places[0]?.name, intent: defined({ dependents: resolved }) },
-        component: ownerIn(`${name}-`, component),
+        component: prefix,
         children: new Set(places.map((place) => place.name)),
         retainOnDelete: opts?.retainOnDelete,
         intent: {
             hosts,
             settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight }),
-            ...defined({ joinsFirst }),
+            ...defined({ joinsFirst, minControllers }),
         },
     });
 }
@@ -69,11 +78,20 @@ function hostList({ places, sharesAddresses }: Declaration): pulumi.Input<string
 
 function listed({ key, onUnreachable, opts = {} }: Place<Settings>, host: unknown): ListedHost {
     const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
-    return { key, ...(typeof host === "string" && { host }), ...(overrides.some(Boolean) && { hasOverrides: true }) };
+    return { key, ...plainHost(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
+}
+
+function plainHost(host: unknown): Pick<ListedHost, "host"> {
+    return typeof host === "string" ? { host } : {};
 }
 
 /** The properties `lifecycle` and `intent` of a node; see `provider/model/intent.ts`. */
-export function intentProperties(name: string, opts: pulumi.CustomResourceOptions = {}): pulumi.Inputs {
+export function intentProperties(
+    kind: NodeKind,
+    name: string,
+    host: unknown,
+    opts: pulumi.CustomResourceOptions = {},
+): pulumi.Inputs {
     const parent = opts.parent && components.get(opts.parent);
     const own = parent?.children.has(name) === true ? parent : undefined;
     const lifecycle = lifecycleIn({
@@ -82,6 +100,13 @@ export function intentProperties(name: string, opts: pulumi.CustomResourceOption
         protect: opts.protect ?? (opts.parent as { readonly __protect?: boolean } | undefined)?.__protect,
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
     });
-    const intent = own?.first.name === name ? { ...own.intent, ...own.first.intent } : own?.intent;
-    return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), ...defined({ intent }) };
+    if (own === undefined)
+        declareGroup({ prefix: ownerIn(name, opts.parent), kind, hosts: [{ key: "", ...plainHost(host) }] });
+    const intent = {
+        ...own?.intent,
+        ...(own?.first.name === name && own.first.intent),
+        ...(sdk.runtime.isDryRun() && { isPreview: true }),
+        ...defined({ manifest: manifestFor(kind), deleteBeforeReplace: opts.deleteBeforeReplace }),
+    };
+    return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };
 }

@@ -67,10 +67,11 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
         opts: pulumi.CustomResourceOptions | undefined,
     ) {
         refuseImport(name, opts);
+        const kind = type === "WorkerNode" ? "worker" : "controller";
         super(
             stub,
             name,
-            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(name, opts) },
+            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(kind, name, args.host, opts) },
             opts,
             "mke",
             type,

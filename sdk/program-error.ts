@@ -1,10 +1,12 @@
 import { type ErrorDetails, InputError } from "../provider/basics/errors";
+import { discardManifest } from "./manifest";
 
-/** A mistake in the program, found while it runs. */
+/** A mistake in the program, found while it runs. It aborts the program's declarations. */
 export class ProgramError extends InputError {
     constructor(details: Omit<ErrorDetails, "stage">) {
         super({ stage: "validating the Pulumi program", ...details });
         showPlainly(this);
+        discardManifest();
     }
 }
 

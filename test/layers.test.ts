@@ -20,7 +20,7 @@ const USES = FILES.flatMap((from) => usesOf(from));
 
 /** What the code of each folder may run of others, besides `model` and `basics`; `.` is the entry. */
 const MAY_USE: Readonly<Record<string, readonly string[]>> = {
-    ".": ["operations", "inputs", "state", "run"],
+    ".": ["preview", "operations", "inputs", "state", "run"],
     model: [],
     basics: [],
     decide: [],
@@ -34,6 +34,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     run: ["state"],
     "hosts-file": ["inputs", "adapters"],
     inspect: ["operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run", "hosts-file"],
+    preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
     operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };
 /** What all may use. */

@@ -11,6 +11,7 @@ import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
 import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
 import { lifecycleIn } from "../model/intent";
+import { STORED_MANIFEST } from "../model/manifest";
 import { incompleteVersion } from "../model/k0s-version";
 
 export interface CheckResult {
@@ -24,11 +25,12 @@ export interface CheckResult {
  * answer (Pulumi sends old inputs again under `ignoreChanges`). No failure holds a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
-    const { __provider: _, intent: _intent, lifecycle: declared, ...given } = news;
+    const { __provider: _, intent, [STORED_MANIFEST]: _manifest, lifecycle: declared, ...given } = news;
     const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
     const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, combinations);
     const cluster = withoutRepeatedLogins(inputs["cluster"]);
-    return { inputs: { ...inputs, ...defined({ cluster, lifecycle }) }, failures };
+    const { manifest } = bagOf(intent);
+    return { inputs: { ...inputs, ...defined({ cluster, lifecycle, [STORED_MANIFEST]: manifest }) }, failures };
 }
 
 /** The same for values of any shape with `connection` and `cluster` as nodes have them. `further`: what depends on several values. */

@@ -89,6 +89,6 @@ function controllers(value: unknown, at: string, report: Report): unknown {
     return controllerList(value, at, report);
 }
 
-function controllerCount(): Shape {
+export function controllerCount(): Shape {
     return number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 }

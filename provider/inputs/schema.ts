@@ -64,9 +64,10 @@ const count = number({
     expected: 'a whole number of at least 1, or a percentage such as "25%"',
 });
 const part = pattern(/^([1-9][0-9]?|100)%$/, 'a percentage from "1%" to "100%"');
+export const maxUnavailable = numberOrText(count, part);
 const pool = object({
     name: { shape: text(), required: "is required: nodes with the same pool name form one pool" },
-    maxUnavailable: { shape: numberOrText(count, part), fallback: 1 },
+    maxUnavailable: { shape: maxUnavailable, fallback: 1 },
 });
 
 const commands = { shape: list(text(command)), fallback: [] };

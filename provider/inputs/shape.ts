@@ -227,7 +227,7 @@ export function quote(value: unknown): string {
     return value.length > 64 || /[@\s]/.test(value) ? `a string of ${value.length} characters` : JSON.stringify(value);
 }
 
-function kindOf(value: unknown): string {
+export function kindOf(value: unknown): string {
     if (isMissing(value)) return "nothing";
     if (Array.isArray(value)) return "a list";
     return typeof value === "object" ? "an object" : `a ${typeof value}`;

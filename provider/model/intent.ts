@@ -24,12 +24,23 @@ export interface ListedHost {
     readonly hasOverrides?: true;
 }
 
-/** What a component asks for now. The SDK sends it with each child as the property `intent`; `check` consumes it, and it is never stored. */
+/** What the program asks for now. The SDK sends it as the property `intent`; `check` consumes it, and it is never stored. */
+export interface NodeIntent extends Partial<ComponentIntent> {
+    /** `DeclaredGroup[]` as JSON. */
+    readonly manifest?: string;
+    readonly isPreview?: true;
+    /** The resource option, which overrides the result of `diff`. */
+    readonly deleteBeforeReplace?: boolean;
+}
+
+/** The part that a component sends with each child. */
 export interface ComponentIntent {
     /** `ListedHost[]` as JSON: one string keeps the requests of a large pool small. */
     readonly hosts: string;
     /** The component's own removal settings, without per-host overrides. */
     readonly settings: Bag;
+    /** The explicit `cluster.minControllers`. With `onDestroy: "reset"`, the children store 1 instead, so that `destroy` works. */
+    readonly minControllers?: number;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
     readonly ticket?: Ticket;

@@ -32,6 +32,9 @@ export const TOPICS = [
     "directories",
     "bootstrap-refused",
     "bootstrap-spent",
+    "still-declared",
+    "replacement-refused",
+    "other-cluster",
 ] as const;
 
 export type Topic = (typeof TOPICS)[number];

@@ -1,3 +1,4 @@
+import { MkeError } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
 import type { GivenInputs } from "../model/inputs";
 import type { Run } from "../run/run";
@@ -12,13 +13,22 @@ import { bootstrapWith } from "./bootstrap/first-controller";
 import { explainNotBootstrapped } from "./bootstrap/not-bootstrapped";
 import { reportVersion } from "./rolling-upgrade";
 
+const REMOVED_FIRST =
+    "This run has already removed the resource's previous node, so it stays out of the cluster until it has joined.";
+
 /**
  * Makes the host a node of the cluster, or adopts it if it is one already. Throws plainly while nothing was changed;
  * afterwards the failure keeps the resource in state, and the next `update` goes on from there.
  */
 export async function create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }> {
     const node: Node = { inputs: withLogins(given), run, state: {}, progress: newProgress() };
-    const { id, found } = await Prefetch.during(node, (prefetch) => add(node, given, prefetch));
+    const { id, found } = await Prefetch.during(node, (prefetch) => add(node, given, prefetch)).catch(
+        (error: unknown) => {
+            throw error instanceof MkeError && run.removedFirst.has(given.owner)
+                ? error.advising(REMOVED_FIRST)
+                : error;
+        },
+    );
     return { id, outs: reportVersion(outputsOf(given, found)) };
 }
 

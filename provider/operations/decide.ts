@@ -66,9 +66,16 @@ export function decideAdd(session: Session, situation: Situation, knowledge: Kno
     return guarded(session, situation, knowledge, additionOn);
 }
 
-/** An earlier run of ours began something on this node and did not end. */
-export function hasBegun({ inputs }: Session, { host, peerAddress }: Situation, { state, record }: Knowledge): boolean {
-    return hasBegunBefore({ host, peerAddress, inputs, state, ...defined({ record }) });
+/** True if this run has removed the node's predecessor, or an earlier run left an operation on the node unfinished. */
+export function hasBegun(
+    { inputs, run }: Session,
+    { host, peerAddress }: Situation,
+    { state, record }: Knowledge,
+): boolean {
+    return (
+        run.removedFirst.has(inputs.owner) ||
+        hasBegunBefore({ host, peerAddress, inputs, state, ...defined({ record }) })
+    );
 }
 
 /** Every decision passes the guards first. A refusal also notes whether an interrupted run had changed the node. */
@@ -86,6 +93,7 @@ function additionOn(session: Session, situation: Situation, knowledge: Knowledge
     const { host } = situation;
     if (host === undefined) return unreachable(situation);
     const { isNew } = knowledge;
+    session.run.declarations.reached(kindOf(session.inputs.role), session.inputs.owner, host.machineId);
     const plan = planAdd({ ...shared(session, situation, knowledge), host, ...defined({ isNew }) });
     if (isRefusal(plan)) return plan;
     const twin = plan.steps.kind === "join" ? session.run.claimMachine(host) : undefined;

@@ -1,6 +1,10 @@
 import { requireEngine } from "../basics/engine";
 import type { LeaveAlone, RemovePlan } from "../decide/plans/plan";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { checkRunGuards, type DeleteInRun, refuseEndOfCluster } from "../decide/plans/run-guards";
+import { keyIn } from "../model/intent";
+import { beforeSuccessor } from "./delete-first";
+import { refusedBy } from "./refused";
 import { whileMoving } from "../lock";
 import { kindOf } from "../model/inputs";
 import { endCluster } from "../pipelines/end-cluster";
@@ -29,9 +33,14 @@ import { memberIdToHex } from "../model/cluster";
  */
 export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
     await requireEngine("delete");
-    const kind = kindOf(outs.role);
     const inputs = run.removalInputs(outs, inputsOf(outs));
     const node: Node = { inputs, run, state: outs, progress: newProgress(outs.installedBinary) };
+    await beforeSuccessor(node, outs, () => removeListed(node, outs));
+}
+
+async function removeListed(node: Node, outs: NodeOutputs): Promise<void> {
+    const { run } = node;
+    const kind = kindOf(outs.role);
     const itself: Removal = {
         ...{ kind, clusterId: outs.clusterId, nodeName: outs.nodeName, host: outs.host, memberId: outs.memberId },
         get hasBegun() {
@@ -70,16 +79,39 @@ function removing(node: Node, outs: NodeOutputs, itself: Removal): Work<RemovePl
         },
         decide: (session, { situation, record }) => {
             itself.blockedBy = blockersOf(outs, situation);
-            const plan = decideDelete(session, situation, knowledgeOf(outs, record));
+            const own = decideDelete(session, situation, knowledgeOf(outs, record));
+            const plan = isLeaveAlone(own) ? own : (refuseInRun(session, situation, outs) ?? own);
             const mayPass = isRefusal(plan) && plan.topic === "quorum" && beside.unblocking(itself).length > 0;
             return mayPass ? { ...plan, passesWithOthers: true } : orNothing(session, plan);
         },
-        abandon: (refusal) => resetAlone(node, outs, refusal),
+        abandon: (refusal) => {
+            const guarded = refuseEndOfCluster(deleteInRun(node.run, outs));
+            if (guarded !== undefined) throw refusedBy(guarded, outs.host);
+            return resetAlone(node, outs, refusal);
+        },
         act: async ({ situation, plan }, locked) => {
             if (plan.kind === "end-cluster") return end(node, outs, situation, locked);
             await takeOut(node, outs, { situation, plan }, locked);
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
+    };
+}
+
+function refuseInRun(session: Session, situation: Situation, outs: NodeOutputs): Refusal | undefined {
+    return checkRunGuards(deleteInRun(session.run, outs), { ...situation, isLast: isLastController(session) });
+}
+
+function deleteInRun({ declarations, program }: Run, node: NodeOutputs): DeleteInRun {
+    // A component without hosts appears only in the manifest.
+    const group = declarations
+        .groups()
+        .find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
+    return {
+        node,
+        declared: declarations.nodes(),
+        successor: declarations.resourceOf(node),
+        isDeletedFirst: declarations.deletedFirst(node) !== undefined,
+        component: (program.droppedBy(node) ?? group)?.prefix,
     };
 }
 

@@ -12,6 +12,7 @@ import { knowledgeOf } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
 import { foundHalfMade, foundIn, keyToKnow } from "./found";
 import type { Situation } from "./look";
+import { requireSameCluster } from "./other-cluster";
 import { Prefetch } from "./prefetch";
 import { nameAgain, rebuildNode } from "./rebuild";
 import { repair } from "./repair";
@@ -29,6 +30,7 @@ import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateW
  * the machine a node, where it did.
  */
 export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
+    await requireSameCluster(olds, withLogins(given));
     const ordinary: OrdinaryUpdate = {
         reconcile: (outs, inputs) => reconcile(run, id, outs, inputs),
         store: (outs, inputs) => ({ outs: stored(outs, withLogins(inputs), inputs) }),

@@ -4,7 +4,7 @@ import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { preflight } from "../stages/checks/preflight";
-import { verifySource } from "../stages/checks/verify-source";
+import { tryBinarySource, verifySource } from "../stages/checks/verify-source";
 import { checkFiles } from "../stages/files/program-files";
 import { tellImages } from "../stages/files/configuration-notes";
 import { foreseeRegistration } from "../stages/mke/update-mke-config";
@@ -25,4 +25,14 @@ export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controller
     step(requireStableCluster, { nodeNames: [nodeName], memberIds: [] }),
     step(checkReachability, controllers),
     checkKonnectivity,
+]);
+
+/** The same checks without the lock, for a host whose predecessor has not been removed yet. */
+export const checkAheadOfJoin = pipeline((_: HostOperation, controllers: readonly HostView[]) => [
+    preflight,
+    checkVersionsToInstall,
+    checkFiles,
+    foreseeRegistration,
+    step(checkReachability, controllers),
+    tryBinarySource,
 ]);

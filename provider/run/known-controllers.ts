@@ -4,6 +4,8 @@ import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
 interface Mention {
     readonly clusterId: string | undefined;
     readonly controllers: readonly ControllerAddress[];
+    /** The controllers may be those of another cluster, so they are candidates only for operations that pin this one. */
+    readonly isTentative: boolean;
 }
 
 interface Reached {
@@ -19,13 +21,17 @@ export class KnownControllers {
     private readonly mentions = new Map<string, Mention>();
 
     /** Keeps what a bag (inputs or outputs) says about controllers. Incomplete and unknown entries are left out. */
-    remember(bag: Bag): void {
+    remember(bag: Bag, isTentative = false): void {
         const cluster = bagOf(bag["cluster"]);
         const controllers = controllersIn(cluster, itself(bag));
         const id = bag["clusterId"] ?? cluster["id"];
         const clusterId = typeof id === "string" && !holdsUnknown(id) ? id : undefined;
         if (controllers.length === 0) return;
-        this.mentions.set(JSON.stringify([clusterId, controllers]), { clusterId, controllers });
+        this.mentions.set(JSON.stringify([clusterId, controllers, isTentative]), {
+            clusterId,
+            controllers,
+            isTentative,
+        });
     }
 
     /**
@@ -82,7 +88,8 @@ function isAddress(entry: unknown): entry is ControllerAddress {
 }
 
 function contradicts(mention: Mention, clusterId: string | undefined): boolean {
-    return clusterId !== undefined && mention.clusterId !== undefined && mention.clusterId !== clusterId;
+    if (clusterId === undefined) return mention.isTentative;
+    return mention.clusterId !== undefined && mention.clusterId !== clusterId;
 }
 
 function belongs(mention: Mention, reached: Reached): boolean {

@@ -12,6 +12,8 @@ export interface Component {
     /** Its removal settings and its `cluster`, shaped like inputs. */
     readonly settings: Bag;
     readonly joinsFirst: boolean;
+    /** Only an explicit limit. */
+    readonly minControllers: number | undefined;
 }
 
 /** A node that the engine deletes after creating its successor, or has deleted already. */
@@ -30,6 +32,7 @@ interface Resource {
     readonly storedLifecycle: Lifecycle | undefined;
     readonly hasDefaultLimit: boolean;
     readonly ticket: Ticket | undefined;
+    readonly bootstraps: boolean;
 }
 
 /**
@@ -53,17 +56,26 @@ export class Program {
         const hasDefaultLimit = isMissing(bagOf(given["cluster"])["maxControllers"]);
         const { id, urn } = bagOf(bagOf(given["intent"])["ticket"]);
         const ticket = typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
-        this.resources.set(owner, { host, ticket, lifecycle, storedLifecycle, hasDefaultLimit });
+        this.resources.set(owner, {
+            host,
+            ticket,
+            bootstraps: urn !== undefined,
+            lifecycle,
+            storedLifecycle,
+            hasDefaultLimit,
+        });
         // The engine checks a second time once it has accepted a replacement, which `protect` prevents.
         for (const one of this.replacements.values()) one.isConfirmed ||= one.owner === owner;
         if (lifecycle.component !== undefined) this.declare(lifecycle.component, bagOf(given["intent"]), cluster);
     }
 
-    private declare(prefix: string, { hosts: encoded, settings, joinsFirst }: Bag, cluster: unknown): void {
+    private declare(prefix: string, intent: Bag, cluster: unknown): void {
+        const { hosts: encoded, settings, joinsFirst, minControllers } = intent;
         if (typeof encoded !== "string" || holdsUnknown(encoded)) return;
         const known = this.components.get(prefix);
         this.components.set(prefix, {
             ...{ prefix, encoded, joinsFirst: joinsFirst === true },
+            minControllers: typeof minControllers === "number" ? minControllers : undefined,
             hosts: known?.encoded === encoded ? known.hosts : (JSON.parse(encoded) as ListedHost[]),
             settings: { ...bagOf(settings), cluster },
         });
@@ -103,6 +115,11 @@ export class Program {
 
     ticketOf(owner: string): Ticket | undefined {
         return this.resources.get(owner)?.ticket;
+    }
+
+    /** True if the node's component has `bootstrap: true`, also while the ticket is not known yet. */
+    bootstraps(owner: string): boolean {
+        return this.resources.get(owner)?.bootstraps === true;
     }
 
     componentOf(owner: string): Component | undefined {

@@ -11,6 +11,8 @@ import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 import { Rollout } from "./rollout";
+import { Declarations } from "./declarations";
+import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
 
 /** A k0s binary that was copied to a host ahead of its join. */
@@ -31,6 +33,10 @@ export class Run {
     readonly tokens = new Tokens();
     readonly permissions = new Permissions();
     readonly program = new Program();
+    readonly declarations = new Declarations();
+    readonly turns = new ReplacementTurns();
+    /** Owners of the resources whose previous node this run has removed. */
+    readonly removedFirst = new Set<string>();
     readonly dependents = new KnownDependents();
     /** By the owner of the node that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
@@ -51,7 +57,10 @@ export class Run {
     removalInputs(node: NodeOutputs, stored: NodeInputs): NodeInputs {
         const own = this.permissions.addedTo(kindOf(node.role), stored);
         const component = this.program.droppedBy(node);
-        const inputs = component === undefined ? own : withCurrentSettings(own, component.settings);
+        const current = component === undefined ? own : withCurrentSettings(own, component.settings);
+        const { owner } = this.declarations.resourceOf(node) ?? node;
+        const { minControllers = current.cluster.minControllers } = component ?? this.program.componentOf(owner) ?? {};
+        const inputs = { ...current, cluster: { ...current.cluster, minControllers } };
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
     }
 

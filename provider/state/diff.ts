@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { normalAddress } from "../model/addresses";
 import { sameFlags } from "../model/flags";
 import { kindOf } from "../model/inputs";
+import { STORED_MANIFEST } from "../model/manifest";
 import { prefixedLog, silentLog, type Log } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
@@ -29,11 +30,12 @@ const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: f
 const NAMES_SHOWN = 8;
 
 /** Compares outputs in state with checked inputs; contacts nothing and never throws (a refresh would fail with it). */
-export function diff(olds: Bag, news: Bag, log?: Log): DiffResult {
+export function diff(olds: Bag, news: Bag, log?: Log, effect?: (result: DiffResult) => string): DiffResult {
     try {
         const { reason, ...result } = difference(olds, news);
         const what = result.replaces.length > 0 ? "replaced" : "updated";
-        if (reason !== undefined) (log ?? logOf(news)).line(`will be ${what}: ${reason}`);
+        const consequence = reason === undefined || effect === undefined ? "" : `. Effect: ${effect(result)}`;
+        if (reason !== undefined) (log ?? logOf(news)).line(`will be ${what}: ${reason}${consequence}`);
         return result;
     } catch {
         // The update looks at everything again, and can say what is wrong with the state.
@@ -81,7 +83,7 @@ function bagsOf(stored: Bag, given: Bag): Bags {
 
 function changesBetween({ olds, before, news }: Bags): string[] {
     const names = new Set([...Object.keys(before), ...Object.keys(news)]);
-    for (const internal of ["__provider", "intent", "lifecycle"]) names.delete(internal);
+    for (const internal of ["__provider", "intent", "lifecycle", STORED_MANIFEST]) names.delete(internal);
     const changed = [...names].filter((name) => !isSame(name, before[name], news[name]));
     return hasStaleRecord(olds, news) ? [...changed, "lifecycle"] : changed;
 }

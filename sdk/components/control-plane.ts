@@ -13,6 +13,8 @@ import { type Hosts, inItsPlace, type MakeMachine, type Place, placesIn, withMac
 import { lift } from "../lift";
 import { ProgramError } from "../program-error";
 import { Bootstrap } from "./bootstrap";
+import { confirmOtherControllers, requireNamedControllers } from "./empty-control-plane";
+import { validateComponent } from "./validate";
 
 /** Controller inputs that apply to all hosts unless a host overrides them. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
@@ -22,7 +24,7 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
     /**
      * Controller hosts: a list of addresses, or a record with keys of your choice. At least one must already be a
      * controller, unless `cluster.controllers` lists one or `bootstrap` is set. Deleting an entry removes the node and
-     * resets its host.
+     * resets its host. May be empty only if `cluster.controllers` names other controllers.
      */
     hosts: Hosts<ControllerInputs>;
     /**
@@ -42,14 +44,14 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
     strategy?: "replace-first" | "in-place";
     /**
      * What to do when the control plane is destroyed. `fail` refuses to go below `cluster.minControllers`. `reset`
-     * destroys the cluster and its data, removing the first host last. Run `pulumi up` to store a change before
-     * `pulumi destroy`. Default `fail`.
+     * destroys the cluster and its data, removing the first host last. It applies to `pulumi destroy` and to deleting
+     * the whole component, never to a run that still declares it. Run `pulumi up` to store a change first. Default `fail`.
      */
     onDestroy?: "fail" | "reset";
     /**
      * Cluster settings for all controllers. `controllers` defaults to the hosts, `connection` to that of the nodes,
      * and `minControllers` to the number of hosts (one less with `in-place`). The current limits also apply to hosts
-     * deleted from `hosts`.
+     * deleted from `hosts`. With `onDestroy: "reset"`, `minControllers` defaults to 1, and does not bind `pulumi destroy`.
      */
     cluster?: Partial<ClusterArgs>;
 }
@@ -67,6 +69,9 @@ export class MkeControlPlane extends sdk.ComponentResource {
     private admin?: pulumi.Output<string>;
 
     constructor(name: string, args: MkeControlPlaneArgs, opts?: pulumi.ComponentResourceOptions) {
+        validateComponent("controller", name, args);
+        const isEmpty = Object.keys(args.hosts).length === 0;
+        if (isEmpty) requireNamedControllers(name, args.cluster?.controllers);
         // Its nodes inherit these options.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super("mke:index:ControlPlane", name, {}, opts);
@@ -89,11 +94,12 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // In place a machine waits for the nodes before it, which have to know all addresses.
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
+        const minControllers = args.cluster?.minControllers;
         const dependents = new Dependents();
         for (const place of places.slice(1))
             dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });
         declareIntent(this, {
-            ...{ name, places, opts, dependents, settings: shared },
+            ...{ kind: "controller", name, places, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
@@ -120,6 +126,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
         if (bootstrap || args.upgrade !== undefined) dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = driftOf(this.nodes);
+        // The engine deletes nothing before the program has finished, which waits for a component's outputs.
+        if (isEmpty) this.registerOutputs({ confirmed: confirmOtherControllers(this, name, cluster, minControllers) });
     }
 
     /** Admin kubeconfig, as a secret from `getKubeconfigOutput`. Fetched only if the program reads this property. */

@@ -1,12 +1,15 @@
 import type * as pulumi from "@pulumi/pulumi";
+import { unavailableLimit } from "../../provider/model/pool";
 import type { MkeWorkerNodeArgs } from "../args";
 import { Dependents } from "../dependents";
 import { declareIntent } from "../intent";
+import { isDeclaredAlone } from "../manifest";
 import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
 import { MkeWorkerNode } from "../worker-node";
 import { driftOf } from "./drift";
-import { type Hosts, type MakeMachine, placesIn, withMachine } from "./hosts";
+import { type Hosts, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
+import { validateComponent } from "./validate";
 
 /** Worker inputs that apply to all hosts unless a host overrides them. */
 type WorkerInputs = Omit<MkeWorkerNodeArgs, "host" | "cluster" | "pool">;
@@ -27,6 +30,12 @@ export interface MkeWorkerPoolArgs extends WorkerInputs {
      * be a count of at least 1, or a percentage from `"1%"` to `"100%"` (rounded down, minimum 1). Default: no limit.
      */
     maxUnavailable?: pulumi.Input<number | string>;
+    /**
+     * How workers and their machines are replaced. With `replace-first`, a new machine joins before the old one is
+     * removed. `in-place` is for fixed addresses: it removes a worker, replaces its machine and joins it again, at most
+     * `maxUnavailable` (a plain value, default 1) at a time. New workers then join at that pace too. Default `replace-first`.
+     */
+    strategy?: "replace-first" | "in-place";
 }
 
 /** Workers with shared inputs. They join in parallel; `maxUnavailable` limits parallel restarts and removals. */
@@ -37,19 +46,38 @@ export class MkeWorkerPool extends sdk.ComponentResource {
     readonly drift: pulumi.Output<readonly string[]>;
 
     constructor(name: string, args: MkeWorkerPoolArgs, opts?: pulumi.ComponentResourceOptions) {
+        validateComponent("worker", name, args);
         super("mke:index:WorkerPool", name, {}, opts);
-        const { hosts, machine, maxUnavailable, ...shared } = args;
+        const { hosts, machine, maxUnavailable, strategy, ...shared } = args;
         const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
-        const places = placesIn(name, hosts).map((place) =>
-            withMachine(place, machine, { parent: this, dependsOn: [] }),
-        );
+        const inPlace = strategy === "in-place";
+        const listed = placesIn(name, hosts);
+        const nodes: [string, MkeWorkerNode][] = [];
+        // In place, the workers form `maxUnavailable` chains, and each machine waits for the node before it.
+        const chains = inPlace ? unavailableLimit((maxUnavailable ?? 1) as number | string, listed.length) : Infinity;
+        const before = (): MkeWorkerNode[] => [nodes[nodes.length - chains]?.[1] ?? []].flat();
+        const onMachine = (place: Place<WorkerInputs>): Place<WorkerInputs> =>
+            withMachine(place, machine, {
+                parent: this,
+                dependsOn: before(),
+                ...(inPlace && { deleteBeforeReplace: true }),
+            });
+        const places = inPlace ? listed : listed.map(onMachine);
         Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
-        declareIntent(this, { name, places, opts, settings: shared });
-        const nodes = places.map(({ key, name: child, opts: own, ...inputs }): [string, MkeWorkerNode] => {
-            const nodeArgs = { ...shared, ...pool, ...inputs };
-            return [key, new MkeWorkerNode(child, nodeArgs, sdk.mergeOptions(own, { parent: this }))];
-        });
+        declareIntent(this, { kind: "worker", name, places, opts, settings: shared });
+        for (const place of places) {
+            const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(place) : place;
+            const options = sdk.mergeOptions(own, { parent: this, dependsOn: before() });
+            nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
+        }
+        if (places.length === 0) void warnIfUnseen(name);
         this.nodes = Object.fromEntries(nodes);
         this.drift = driftOf(this.nodes);
     }
+}
+
+/** Without any node in the program, the provider is not called, and nothing tells whether the pool had workers. */
+async function warnIfUnseen(name: string): Promise<void> {
+    if (!(await isDeclaredAlone()) || !sdk.runtime.isDryRun()) return;
+    await sdk.log.warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
 }

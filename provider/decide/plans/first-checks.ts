@@ -41,7 +41,10 @@ export function refuseVersions(checked: Checked, installs?: Versions["installs"]
     return checkGuards({ versions: { ...checked, ...defined({ installs }) } });
 }
 
-function refuseUnstable({ cluster, inputs }: Checked, exempt: Exempt): Refusal | undefined {
+export function refuseUnstable(
+    { cluster, inputs }: Pick<Checked, "cluster" | "inputs">,
+    exempt: Exempt,
+): Refusal | undefined {
     const problems = clusterProblems(cluster, withNodeTolerance(exempt, inputs));
     const lasting = problems.filter(({ transient }) => !transient);
     if (lasting.length === 0) return undefined;

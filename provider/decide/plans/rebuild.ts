@@ -26,7 +26,7 @@ export function planRebuild(
     const removal = planRemove(situation);
     if (removal.kind !== "remove") return removal;
     const { host, inputs, role, state } = situation;
-    const cleaned = removal.steps.machine === "none" ? host : blank(host);
+    const cleaned = removal.steps.machine === "none" ? host : afterReset(host);
     const addition = planAdd({
         role,
         inputs,
@@ -68,7 +68,7 @@ function refuseDataElsewhere({
 }
 
 /** The host as a reset leaves it. */
-function blank(host: HostFacts): HostFacts {
+export function afterReset(host: HostFacts): HostFacts {
     const { dir, exists } = host.data;
     const empty = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
     return {

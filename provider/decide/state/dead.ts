@@ -31,6 +31,13 @@ export function livenessOf(identity: NodeIdentity, cluster: ClusterFacts): Life 
     return { life: "undecided", why: `controller ${member.name} renewed its Lease within the last minute` };
 }
 
+/** True if the node does its job: its etcd member is healthy and its Node is Ready, as far as it has them. */
+export function isServing(identity: NodeIdentity, cluster: ClusterFacts): boolean {
+    const { node, member } = tracesOf(identity, cluster);
+    if (node === undefined && member === undefined) return false;
+    return (node?.ready ?? true) && (member === undefined || member.health === "healthy");
+}
+
 /** Other broken nodes do not block the repair of a dead one. The quorum rules still apply (safety.md 8). */
 export function exemptForRepair(exempt: Exempt, { members, nodes }: ClusterFacts): Exempt {
     const broken = members.filter(({ name, health }) => name !== "" && health !== "healthy");

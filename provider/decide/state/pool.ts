@@ -1,6 +1,7 @@
 import type { NodeObject } from "../../model/cluster";
 import type { PoolInputs } from "../../model/inputs";
 import { nodeNamed } from "../../model/named";
+import { unavailableLimit } from "../../model/pool";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../host/names";
 
 /** Names of the pool's Nodes that are away, whoever took them: NotReady, or cordoned for an operation of ours. */
@@ -17,10 +18,8 @@ export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
 export function mostAway({ name, maxUnavailable }: PoolInputs, nodeName: string, nodes: readonly NodeObject[]): number {
     const own = nodeNamed(nodes, nodeName);
     if (own === undefined || isAway(own)) return Infinity;
-    if (typeof maxUnavailable === "number") return maxUnavailable;
     // Its annotation may not be written yet.
-    const size = new Set([...membersOf(name, nodes), own]).size;
-    return Math.max(1, Math.floor((size * Number.parseInt(maxUnavailable, 10)) / 100));
+    return unavailableLimit(maxUnavailable, new Set([...membersOf(name, nodes), own]).size);
 }
 
 function membersOf(pool: string, nodes: readonly NodeObject[]): NodeObject[] {

@@ -6,6 +6,8 @@ import { hostOf } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { onlyWhere, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { prefetchPath } from "../files/prefetch-binary";
+import { copyFrom, hasOwnSource, helperBinary, putBinary, wrongVersion } from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
 
 const STAGE = "verifying the registry";
@@ -16,11 +18,39 @@ const HTTPS_PORT = 443;
 const HTTP_PORT = 80;
 
 /** True where the program will be fetched from somewhere: not with the wanted version on the host already. */
-function needsSource({ inputs, hostFacts, cluster }: HostOperation): boolean {
-    const { ociArtifact, downloadUrl, version, installPath } = inputs.k0s;
-    if (ociArtifact === undefined && downloadUrl === undefined) return false;
-    const { binary } = hostFacts;
-    return binary?.path !== installPath || binary.version !== (version ?? cluster.helperFacts.k0sVersion);
+function needsSource(operation: HostOperation): boolean {
+    const { ociArtifact, downloadUrl } = operation.inputs.k0s;
+    return (ociArtifact ?? downloadUrl) !== undefined && lacksBinary(operation);
+}
+
+function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOperation): boolean {
+    return binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperFacts.k0sVersion);
+}
+
+/** Only a complete transfer proves a URL or a checksum. The copy is deleted again, because the reset would delete it too. */
+export const tryBinarySource = onlyWhere(
+    (operation: HostOperation) => lacksBinary(operation) && !canCopyFromHelper(operation),
+    stage(
+        "verifying the k0s source",
+        ({ timeouts }) => timeouts.binary,
+        async (operation: HostOperation, deadline: Deadline) => {
+            const { inputs, target, cluster } = operation;
+            const path = prefetchPath(inputs);
+            await putBinary(operation, path, deadline, () =>
+                copyFrom(helperBinary(operation), operation, path, deadline),
+            );
+            const found = await target.k0sVersion(path, deadline);
+            await target.removeFiles([path], deadline);
+            const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+            if (found !== wanted) throw wrongVersion(operation, found, wanted);
+            return wanted;
+        },
+    ),
+);
+
+function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: HostOperation): boolean {
+    const { version = helperFacts.k0sVersion } = inputs.k0s;
+    return !hasOwnSource(inputs) && version === helperFacts.k0sVersion && hostFacts.arch === helperFacts.arch;
 }
 
 /**

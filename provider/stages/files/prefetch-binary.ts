@@ -10,12 +10,16 @@ export type Prefetching = Receiver & Pick<Machine, "log">;
 /** Named like an unfinished upload, so that the next upload or download removes what a killed run left. */
 const NAME = ".pulumi-mke-upload-prefetched";
 
+export function prefetchPath({ k0s }: Machine["inputs"]): string {
+    return posix.join(posix.dirname(k0s.installPath), NAME);
+}
+
 /** Copies k0s to a temporary file on the host and returns its path. After a failure, the join copies it again and reports why. */
 export const prefetchBinary = stage(
     "copying k0s in advance",
     ({ timeouts }) => timeouts.binary,
     async (operation: Prefetching, source: BinarySource, deadline: Deadline) => {
-        const path = posix.join(posix.dirname(operation.inputs.k0s.installPath), NAME);
+        const path = prefetchPath(operation.inputs);
         try {
             return answer<string | undefined>(
                 path,

@@ -150,7 +150,7 @@ export async function copyFrom(
     return `copied from ${address}`;
 }
 
-function wrongVersion({ target, inputs }: Receiver, found: string | undefined, wanted: string): CommandError {
+export function wrongVersion({ target, inputs }: Receiver, found: string | undefined, wanted: string): CommandError {
     return new CommandError({
         stage: STAGE,
         host: target.address,

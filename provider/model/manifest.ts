@@ -1,0 +1,56 @@
+import { type Bag, holdsUnknown } from "./bag";
+import type { NodeKind } from "./inputs";
+import type { ListedHost } from "./intent";
+
+/**
+ * A component or a single node, as the program declares it. The engine shows a provider one resource at a time and previews no deletes,
+ * so some nodes carry a manifest: all groups that the program declared together with them.
+ */
+export interface DeclaredGroup {
+    /** A node's owner is this prefix followed by its key. A single node has the key "". */
+    readonly prefix: string;
+    readonly kind: NodeKind;
+    /** Only addresses that the program gives as plain strings are included. */
+    readonly hosts: readonly Pick<ListedHost, "key" | "host">[];
+    readonly isComponent?: true;
+    /** A control plane without `cluster.controllers`: its hosts are the only controllers that it knows. */
+    readonly isWholeCluster?: true;
+}
+
+/** The input that stores the manifest for the next preview. Pulumi hides names with this prefix, and `diff` ignores it. */
+export const STORED_MANIFEST = "__manifest";
+
+/** Returns no groups for anything but a manifest. */
+export function parseManifest(text: unknown): DeclaredGroup[] {
+    if (typeof text !== "string" || holdsUnknown(text)) return [];
+    try {
+        const groups: unknown = JSON.parse(text);
+        return Array.isArray(groups) && groups.every(isGroup) ? groups : [];
+    } catch {
+        return [];
+    }
+}
+
+function isGroup(group: unknown): group is DeclaredGroup {
+    const { prefix, hosts } = Object(group) as Bag;
+    return typeof prefix === "string" && Array.isArray(hosts);
+}
+
+export function ownersOf({ prefix, hosts }: DeclaredGroup): string[] {
+    return hosts.map(({ key }) => prefix + key);
+}
+
+/** A node of the current program, and what this run has learnt about it. */
+export interface DeclaredNode {
+    readonly owner: string;
+    /** Its owner in the state, if an alias renames it. */
+    readonly formerOwner?: string | undefined;
+    readonly kind: NodeKind;
+    readonly component?: string | undefined;
+    readonly host?: string | undefined;
+    /** Of the machine at `host`. */
+    readonly machineId?: string | undefined;
+    readonly clusterId?: string | undefined;
+    /** `declared`: only a manifest names it, for example under `--target`. `pending`: checked by the engine, but not joined. */
+    readonly progress: "declared" | "pending" | "joined";
+}

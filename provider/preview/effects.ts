@@ -1,0 +1,101 @@
+/** What a change does to a node, in words, from inputs and state alone. */
+import { counted } from "../basics/text";
+import { majority } from "../decide/plans/quorum";
+import { type Bag, bagOf, holdsUnknown } from "../model/bag";
+import type { Role } from "../model/inputs";
+import { isOlder } from "../model/k0s-version";
+import { isStoredOnly } from "../state/diff";
+import type { NodeOutputs } from "../state/outputs";
+
+const RESTARTING = ["installFlags", "k0sConfig", "environment"];
+
+/** `changed`: the inputs that differ. */
+export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
+    const has = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
+    const upgrade = upgradeEffect(old, news);
+    const restart = has(...RESTARTING)
+        ? "k0s restarts without a drain, unless it already has these settings"
+        : undefined;
+    const interruptions = [repairEffect(old), upgrade ?? restart].filter((effect) => effect !== undefined);
+    const others = [
+        ...(has("files") ? ["files are written"] : []),
+        ...(has("labels", "taints") ? ["the Node is patched"] : []),
+    ];
+    if (interruptions.length > 0) return [...interruptions, ...others].join("; ");
+    if (isStoredOnly(changed)) return "only stored; the node is not changed";
+    return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
+}
+
+function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: Bag): string | undefined {
+    if (news["upgrade"] !== "in-place" || status === "joining") return undefined;
+    const to = versionIn(news);
+    const how = isDrained(role, news["drain"]) ? "drained and upgraded" : "restarted without a drain and upgraded";
+    if (to === undefined || from === undefined) return `${how} if k0s.version is newer than its k0s`;
+    return isOlder(from, to) ? `${how} from ${from} to ${to}` : undefined;
+}
+
+function repairEffect({ status, state, drift, role }: NodeOutputs): string | undefined {
+    if (status === "joining") return "the interrupted join is resumed";
+    if (state.startsWith("rebuild: "))
+        return `${role === "worker" ? "removed" : "removed from etcd"}, ERASED and joined again, unless it has recovered`;
+    const hasDrift = drift.some((line) => !line.startsWith("upgrade pending: "));
+    return hasDrift ? "checked and repaired, which may restart k0s" : undefined;
+}
+
+/** A changed `k0s.version` that leaves the node on another version. */
+export function ignoredVersion(old: NodeOutputs, news: Bag): string | undefined {
+    const wanted = versionIn(news);
+    const { k0sVersion: running, k0s, status } = old;
+    if (news["upgrade"] === "in-place" || status === "joining" || holdsUnknown(news["upgrade"])) return undefined;
+    if (wanted === undefined || running === undefined || [running, k0s.version].includes(wanted)) return undefined;
+    const next = isOlder(running, wanted)
+        ? 'To upgrade plain k0s, also set `upgrade: "in-place"`'
+        : "k0s cannot be downgraded";
+    return `k0s.version is now ${wanted}, but the node stays on ${running}, and new nodes must match the cluster. ${next}.`;
+}
+
+function versionIn({ k0s }: Bag): string | undefined {
+    const { version } = bagOf(k0s);
+    return typeof version === "string" && !holdsUnknown(version) ? version : undefined;
+}
+
+export interface ReplacementOrder {
+    readonly deletesFirst: boolean;
+    /** False if only values that are not known yet may replace the node. */
+    readonly isCertain: boolean;
+    /** The number of controllers, if the program tells it. */
+    readonly voters: number | undefined;
+}
+
+export function effectOfReplacement(old: NodeOutputs, news: Bag, order: ReplacementOrder): string {
+    const { deletesFirst, isCertain, voters } = order;
+    const { host } = news;
+    const successor = typeof host === "string" && !holdsUnknown(host) ? host : "the new host";
+    const removal = `${old.host} is ${removalOf(old.role, old.drain)}`;
+    const condition = isCertain ? "" : "if the value changes, ";
+    if (!deletesFirst) return `${condition}${successor} joins first; then ${removal}`;
+    const dip =
+        voters === undefined
+            ? ""
+            : ` (${voters} → ${voters - 1} → ${voters} controllers; meanwhile etcd tolerates ${counted(tolerance(voters - 1), "failure")})`;
+    return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${dip}`;
+}
+
+/** `role`: undefined for a controller that may or may not have a Node. */
+export function removalOf(role: Role | undefined, drain?: unknown): string {
+    const steps = [...(isDrained(role, drain) ? ["drained"] : []), role === "worker" ? "removed" : "removed from etcd"];
+    return `${steps.join(", ")} and ERASED`;
+}
+
+function isDrained(role: Role | undefined, drain: unknown): boolean {
+    return role !== "controller" && bagOf(drain)["enabled"] !== false;
+}
+
+export function changeOfVoters(before: number, after: number): string {
+    return `${before} → ${after} controllers; etcd's fault tolerance ${tolerance(before)} → ${tolerance(after)}`;
+}
+
+/** How many voters may fail without losing quorum. */
+export function tolerance(voters: number): number {
+    return Math.max(voters - majority(voters), 0);
+}

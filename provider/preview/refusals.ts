@@ -1,0 +1,104 @@
+/** Refusals that inputs and state prove, so that the preview fails instead of the update. */
+import { counted } from "../basics/text";
+import { refuseOtherCluster } from "../decide/plans/other-cluster";
+import { type Refusal, refuse } from "../decide/plans/refusal";
+import { END_DELIBERATELY } from "../decide/plans/run-guards";
+import { shareAddress } from "../model/addresses";
+import { type Bag, bagOf, holdsUnknown } from "../model/bag";
+import type { DeclaredNode } from "../model/manifest";
+import type { NodeOutputs } from "../state/outputs";
+import { tolerance } from "./effects";
+
+const UNLISTED = "If the cluster has controllers that the program does not list, add them to `cluster.controllers`.";
+
+/** A replacement that removes the node before its successor joins. */
+export interface DeleteFirst {
+    readonly old: NodeOutputs;
+    readonly news: Bag;
+    /** The inputs that replace it. */
+    readonly replaces: readonly string[];
+    /** The most controllers that the cluster can have, as far as the program tells; undefined if that is not known. */
+    readonly voters: number | undefined;
+    readonly minControllers: number;
+    /** The cluster's controllers that the run replaces in this way so far, this one included. */
+    readonly replacedSoFar: number;
+    readonly isComponent: boolean;
+}
+
+export function refuseDeleteFirst(replacement: DeleteFirst): Refusal | undefined {
+    const { old, news, voters } = replacement;
+    if (news["adopt"] === "required" && shareAddress([old.host], [String(news["host"])])) {
+        const what = 'the replacement erases the host, which then could not join, because adopt is "required"';
+        return planning(what, 'Revert the change, or set `adopt: "unmarked"`.');
+    }
+    if (old.role === "worker" || old.status === "joining" || voters === undefined) return undefined;
+    if (voters > 1) return refuseBelowMinimum(replacement, voters);
+    return planning(
+        `changing ${replacement.replaces.join(", ")} erases the only controller before its successor joins, which would destroy the cluster`,
+        `Revert the change, or add another controller in a separate \`pulumi up\` first. ${UNLISTED} ${END_DELIBERATELY}`,
+    );
+}
+
+/** The limit does not hold back an unhealthy controller, and `triggers` or `host` may change because a machine has died. */
+function refuseBelowMinimum(replacement: DeleteFirst, voters: number): Refusal | undefined {
+    const { old, replaces, minControllers, replacedSoFar, isComponent } = replacement;
+    if (voters - 1 >= minControllers) return undefined;
+    const keepsMachine = !replaces.includes("triggers") && !replaces.includes("host");
+    const isHealthy = replacedSoFar > tolerance(voters) || (keepsMachine && old.status === "ready");
+    if (!isHealthy) return undefined;
+    return planning(
+        `changing ${replaces.join(", ")} removes the controller before its successor joins: ${tooFew(voters - 1, minControllers)}`,
+        `${wayOut(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
+    );
+}
+
+/** For a delete-first replacement that passes only if the controller is unhealthy. */
+export function limitNote({ voters, minControllers, isComponent }: DeleteFirst): string | undefined {
+    if (voters === undefined || voters - 1 >= minControllers) return undefined;
+    return `refused if the controller is healthy: ${tooFew(voters - 1, minControllers)}. ${wayOut(voters, isComponent)}`;
+}
+
+function wayOut(voters: number, isComponent: boolean): string {
+    return isComponent
+        ? `Set \`strategy: "in-place"\`, which replaces one controller at a time, and keep \`cluster.minControllers\` at ${voters - 1} or unset.`
+        : `Lower \`cluster.minControllers\` to ${voters - 1}.`;
+}
+
+/** A control plane that goes from `before` to `after` hosts. With quorum, more departures than etcd tolerates include a healthy one. */
+export function refuseShrinking(before: number, after: number, minControllers: number): Refusal | undefined {
+    if (after >= minControllers || before - after <= tolerance(before)) return undefined;
+    return {
+        ...planning(
+            `\`hosts\` shrinks from ${before} to ${after}: ${tooFew(after, minControllers)}`,
+            `Put the hosts back, or lower \`cluster.minControllers\`. ${UNLISTED}`,
+        ),
+        stage: "planning the removal",
+        topic: "quorum",
+    };
+}
+
+export function tooFew(left: number, minControllers: number): string {
+    return `${counted(left, "controller")} would be left, fewer than cluster.minControllers (${minControllers})`;
+}
+
+/** For an update that changes `cluster`. `listed`: its new controllers. */
+export function refuseMove(
+    old: NodeOutputs,
+    news: Bag,
+    listed: readonly string[],
+    declared: () => readonly DeclaredNode[],
+): Refusal | undefined {
+    const { id } = bagOf(news["cluster"]);
+    if (old.clusterId === undefined) return undefined;
+    if (typeof id === "string" && !holdsUnknown(id))
+        return id === old.clusterId ? undefined : refuseOtherCluster(old, id);
+    const joined = declared().filter(({ kind, progress }) => kind === "controller" && progress === "joined");
+    const clusters = listed.map((host) => joined.find((one) => shareAddress([one.host ?? ""], [host]))?.clusterId);
+    const [other] = clusters;
+    const isOther = other !== undefined && other !== old.clusterId && clusters.every((one) => one === other);
+    return isOther ? refuseOtherCluster(old, other) : undefined;
+}
+
+function planning(what: string, advice: string): Refusal {
+    return { ...refuse(what, [], "replacement-refused"), stage: "planning the replacement", advice };
+}

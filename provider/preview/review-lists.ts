@@ -1,0 +1,157 @@
+import { type Log, prefixedLog } from "../basics/log";
+import { counted, shortList } from "../basics/text";
+import { withLogins } from "../inputs/controllers";
+import { normalAddress } from "../model/addresses";
+import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
+import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/manifest";
+import { partsOf } from "../model/owner";
+import { refusedBy } from "../operations/refused";
+import type { Run } from "../run/run";
+import { resourceName } from "../state/outputs";
+import { compareGroups, formerOwners, type GroupChange, separateControllers } from "./departures";
+import { changeOfVoters, removalOf } from "./effects";
+import type { PlannedChange } from "./planned-change";
+import { refuseShrinking, tooFew } from "./refusals";
+
+/** Reports the hosts that left the program's lists. Several nodes carry the same manifest, so each finding is reported once. */
+export class ListReview {
+    private readonly compared = new Set<unknown>();
+    private readonly reported = new Set<string>();
+    /** By prefix, until a remaining node of that component is checked. */
+    private readonly pending = new Map<string, GroupChange>();
+    private readonly former = new Map<string, string>();
+
+    constructor(private readonly run: Run) {}
+
+    /** `olds`: the stored inputs. Returns the deletes that this node's inputs can judge, and throws if they would be refused. */
+    checked(olds: Bag, inputs: Bag): PlannedChange[] {
+        const changes = STORED_MANIFEST in inputs && "owner" in olds ? this.compare(olds, inputs) : [];
+        const component = this.run.program.componentOf(textOf(inputs["owner"]));
+        const own = component && this.pending.get(component.prefix);
+        if (own !== undefined) {
+            this.pending.delete(component?.prefix ?? "");
+            requireMinimum(own, component?.minControllers, textOf(inputs["host"]));
+        }
+        return [...changes, ...(own === undefined ? [] : [own])].flatMap(({ before: { kind }, departures }) =>
+            departures.map((departure) => ({ action: "delete", kind, ...departure, seenBy: inputs }) as const),
+        );
+    }
+
+    /** For a resource that is not in the state. The stored manifest may name a node that was never created, so this only warns. */
+    warnOfRename({ owner, host, adopt }: Bag): void {
+        const former = this.former.get(normalAddress(textOf(host)));
+        if (former === undefined || adopt === "takeOver") return;
+        prefixedLog(resourceName({ owner })).line(
+            `warning: ${textOf(host)} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
+                'while that node exists, this one is refused. Add an alias, or move the node with `adopt: "takeOver"`.',
+            "quiet",
+        );
+    }
+
+    /** Returns the changes of groups that have no node left. */
+    private compare(olds: Bag, inputs: Bag): GroupChange[] {
+        const text = olds[STORED_MANIFEST];
+        if (text === inputs[STORED_MANIFEST] || (text !== undefined && this.compared.has(text))) return [];
+        this.compared.add(text);
+        const current = this.run.declarations.groups();
+        const stored = text === undefined ? this.withoutManifest(olds, current) : parseManifest(text);
+        for (const [host, owner] of formerOwners(stored, current)) this.former.set(host, owner);
+        const changes = compareGroups(stored, current).filter(({ before }) =>
+            this.isNew(before.prefix + JSON.stringify(before.hosts)),
+        );
+        changes.forEach((change) => this.report(change));
+        this.reportSeparateControllers(stored, current, olds, inputs);
+        return changes.filter((change) => {
+            const { now } = change;
+            const hasSibling = now?.isComponent === true && now.hosts.length > 0;
+            if (hasSibling) this.pending.set(now.prefix, change);
+            return !hasSibling;
+        });
+    }
+
+    /** State of earlier releases has no manifest, but the controllers of a component store its hosts. */
+    private withoutManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
+        for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
+            this.once(pool, `warning: the pool has no hosts: any worker that it still has is ${removalOf("worker")}`);
+        const prefix = this.run.program.componentOf(textOf(olds["owner"]))?.prefix;
+        const own = current.find((group) => group.prefix === prefix && group.isWholeCluster === true);
+        if (own === undefined || own.hosts.some(({ host }) => host === undefined)) return [];
+        return [
+            {
+                ...own,
+                hosts: listedIn(olds).map((host) => ({
+                    key: own.hosts.find((one) => one.host === host)?.key ?? host,
+                    host,
+                })),
+            },
+        ];
+    }
+
+    private report({ before, now, departures }: GroupChange): void {
+        const { kind, hosts, isComponent } = before;
+        const names = shortList(
+            departures.map(({ owner, host }) => host ?? partsOf(owner).name),
+            20,
+        );
+        const removal = `${names} will be ${removalOf(kind === "worker" ? kind : undefined)}`;
+        const isWhole = isComponent === true && departures.length === hosts.length && (now?.hosts.length ?? 0) === 0;
+        if (departures.length > 0 && !isWhole) this.once(before, `no longer listed: ${removal}`);
+        if (departures.length > 0 && isWhole) {
+            const what = kind === "worker" ? `pool (${counted(hosts.length, "worker")})` : "control plane";
+            const end =
+                before.isWholeCluster === true
+                    ? '. With `onDestroy: "reset"` that destroys the cluster; otherwise it is refused'
+                    : "";
+            this.once(before, `warning: the whole ${what} goes: ${removal}${end}`);
+        }
+        if (before.isWholeCluster === true && now?.isWholeCluster === true && hosts.length !== now.hosts.length)
+            this.once(now, changeOfVoters(hosts.length, now.hosts.length));
+    }
+
+    private reportSeparateControllers(
+        stored: readonly DeclaredGroup[],
+        current: readonly DeclaredGroup[],
+        olds: Bag,
+        inputs: Bag,
+    ): void {
+        const before = separateControllers(stored, listedIn(olds));
+        const after = current.filter(({ kind, isComponent }) => kind === "controller" && isComponent !== true).length;
+        if (before === undefined || before === after || holdsUnknown(inputs["cluster"])) return;
+        const line = changeOfVoters(before, after);
+        if (this.isNew(line)) prefixedLog("control plane").line(line, "quiet");
+    }
+
+    private once(group: DeclaredGroup, line: string): void {
+        if (this.isNew(group.prefix + line)) logOf(group).line(line, "quiet");
+    }
+
+    private isNew(finding: string): boolean {
+        return !this.reported.has(finding) && Boolean(this.reported.add(finding));
+    }
+}
+
+function requireMinimum(
+    { before, now, departures }: GroupChange,
+    minControllers: number | undefined,
+    host: string,
+): void {
+    if (now?.isWholeCluster !== true || minControllers === undefined || departures.length === 0) return;
+    const refusal = refuseShrinking(before.hosts.length, now.hosts.length, minControllers);
+    if (refusal !== undefined) throw refusedBy(refusal, host);
+    if (now.hosts.length < minControllers)
+        logOf(now).line(
+            `warning: only an unhealthy controller can leave: ${tooFew(now.hosts.length, minControllers)}`,
+            "quiet",
+        );
+}
+
+/** The known addresses in a node's `cluster.controllers`. */
+export function listedIn(node: Bag): string[] {
+    const { controllers } = bagOf(withLogins(node)["cluster"]);
+    return Array.isArray(controllers) ? controllers.map((one) => textOf(bagOf(one)["host"])) : [];
+}
+
+function logOf({ prefix, isComponent }: DeclaredGroup): Log {
+    const { name } = partsOf(prefix);
+    return prefixedLog(isComponent === true ? name.slice(0, -1) : name);
+}

@@ -1,0 +1,167 @@
+/** Explains and judges the changes that the engine plans, from `check` and `diff`. It runs in previews and in updates. */
+import { isDeepStrictEqual } from "node:util";
+import { InputError } from "../basics/errors";
+import { type Log, prefixedLog } from "../basics/log";
+import { normalAddress } from "../model/addresses";
+import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
+import type { NodeKind } from "../model/inputs";
+import { refusedBy } from "../operations/refused";
+import type { Run } from "../run/run";
+import { changedInputs, type DiffResult, isStoredOnly } from "../state/diff";
+import { isLater } from "../state/migrations";
+import { type NodeOutputs, resourceName } from "../state/outputs";
+import { effectOfReplacement, effectOfUpdate, ignoredVersion } from "./effects";
+import type { PlannedChange } from "./planned-change";
+import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseMove } from "./refusals";
+import { listedIn, ListReview } from "./review-lists";
+
+export const PREVIEW_VARIABLE = "PULUMI_MKE_PREVIEW";
+
+const reviews = new WeakMap<Run, Review>();
+
+export function reviewOf(run: Run): Review {
+    const review = reviews.get(run) ?? new Review(run);
+    reviews.set(run, review);
+    return review;
+}
+
+class Review {
+    private readonly lists: ListReview;
+    /** The `intent` of each checked resource, by owner. A refresh checks none, and its diffs are not reviewed. */
+    private readonly intents = new Map<unknown, Bag>();
+    /** By owner: nodes that the engine deletes ahead of their machines, before it checks their new inputs. */
+    private readonly cascaded = new Map<unknown, { readonly old: NodeOutputs; readonly result: DiffResult }>();
+    /** By cluster: the owners of the controllers that are replaced delete-first. */
+    private readonly deletedFirst = new Map<string | undefined, Set<string>>();
+
+    constructor(private readonly run: Run) {
+        this.lists = new ListReview(run);
+    }
+
+    /** `olds`: the stored inputs. */
+    async checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): Promise<void> {
+        const { owner } = inputs;
+        // The engine checks a replacement twice.
+        if (this.intents.has(owner)) return;
+        const intent = bagOf(given["intent"]);
+        this.intents.set(owner, intent);
+        for (const change of this.lists.checked(olds, inputs)) await this.planned(change, inputs);
+        const cascade = this.cascaded.get(owner);
+        // In an update, that node has been deleted by now.
+        if (cascade !== undefined && intent["isPreview"] === true) {
+            const { old, result } = cascade;
+            await this.replaced(kind, old, inputs, result, { deletesFirst: true, isCertain: true });
+        } else if (cascade === undefined && !("owner" in olds)) {
+            this.lists.warnOfRename(inputs);
+            await this.planned({ action: "create", kind, inputs }, inputs);
+        }
+    }
+
+    /** For the line that `diff` logs. Undefined at the end of a refresh, which changes nothing. */
+    effectOn(olds: Bag, news: Bag): ((result: DiffResult) => string) | undefined {
+        const isCascade = !this.intents.has(news["owner"]);
+        if (isLater(olds) || (isCascade && !holdsUnknown(news))) return undefined;
+        const old = olds as unknown as NodeOutputs;
+        return (result) => {
+            if (result.replaces.length === 0) return effectOfUpdate(old, news, changedInputs(olds, news));
+            const order = isCascade ? { deletesFirst: true, isCertain: true } : this.orderOf(news, result);
+            return effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news) });
+        };
+    }
+
+    async diffed(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
+        const old = olds as unknown as NodeOutputs;
+        if (!result.changes || isLater(olds)) return;
+        if (!this.intents.has(news["owner"])) {
+            if (result.replaces.length > 0 && holdsUnknown(news)) this.cascaded.set(old.owner, { old, result });
+        } else if (result.replaces.length > 0) await this.replaced(kind, old, news, result, this.orderOf(news, result));
+        else await this.updated(kind, old, news);
+    }
+
+    private async updated(kind: NodeKind, old: NodeOutputs, news: Bag): Promise<void> {
+        const changed = changedInputs({ ...old }, news);
+        const { declarations } = this.run;
+        const refusal = changed.includes("cluster")
+            ? refuseMove(old, news, listedIn(news), () => declarations.nodes())
+            : undefined;
+        if (refusal !== undefined) throw refusedBy(refusal, old.host);
+        const ignored = ignoredVersion(old, news);
+        if (ignored !== undefined) logOf(news).line(`warning: ${ignored}`, "quiet");
+        const mayUpgrade =
+            news["upgrade"] === "in-place" && !isDeepStrictEqual(bagOf(news["k0s"])["version"], old.k0sVersion);
+        if (mayUpgrade || old.status !== "ready" || !isStoredOnly(changed))
+            await this.planned({ action: "update", kind, inputs: news, old }, news);
+    }
+
+    private async replaced(
+        kind: NodeKind,
+        old: NodeOutputs,
+        news: Bag,
+        result: DiffResult,
+        order: Order,
+    ): Promise<void> {
+        const { deletesFirst, isCertain } = order;
+        if (deletesFirst && isCertain) {
+            const replacement = this.deleteFirstOf(old, news, result);
+            const refusal = refuseDeleteFirst(replacement);
+            if (refusal !== undefined) throw refusedBy(refusal, old.host);
+            const note = old.status === "ready" ? limitNote(replacement) : undefined;
+            if (note !== undefined) logOf(news).line(note, "quiet");
+        }
+        await this.planned({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
+    }
+
+    private orderOf(news: Bag, { replaces, deleteBeforeReplace }: DiffResult): Order {
+        const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intents.get(news["owner"]) ?? {};
+        return { deletesFirst: option === true, isCertain: replaces.some((input) => !holdsUnknown(news[input])) };
+    }
+
+    private deleteFirstOf(old: NodeOutputs, news: Bag, { replaces }: DiffResult): DeleteFirst {
+        const owners = this.deletedFirst.get(old.clusterId) ?? new Set();
+        if (old.role !== "worker") this.deletedFirst.set(old.clusterId, owners.add(old.owner));
+        const component = this.run.program.componentOf(textOf(news["owner"]));
+        const limit = component?.minControllers ?? bagOf(news["cluster"])["minControllers"];
+        return {
+            ...{ old, news, replaces, voters: this.votersAround(old, news), replacedSoFar: owners.size },
+            minControllers: typeof limit === "number" ? limit : 1,
+            isComponent: component !== undefined,
+        };
+    }
+
+    /** All controllers that the state lists, and those of the program that may belong to the same cluster. */
+    private votersAround(old: NodeOutputs, news: Bag): number | undefined {
+        if (old.role === "worker" || !this.intents.has(news["owner"])) return undefined;
+        const stored = listedIn({ ...old });
+        const prefix = this.run.program.componentOf(textOf(news["owner"]))?.prefix;
+        const groups = this.run.declarations.groups().filter(({ kind }) => kind === "controller");
+        const own = groups.find((group) => group.prefix === prefix);
+        const linked = groups.filter((group) => group === own || group.isWholeCluster !== true);
+        const declared = linked.reduce((sum, { hosts }) => sum + hosts.length, 0);
+        if (own?.isWholeCluster === true) return Math.max(declared, stored.length);
+        const listed = listedIn(news);
+        if (listed.length === 0 || holdsUnknown(listed)) return undefined;
+        const hosts = linked.flatMap((group) => group.hosts.flatMap(({ host }) => host ?? []));
+        return Math.max(declared, new Set([old.host, ...stored, ...listed, ...hosts].map(normalAddress)).size);
+    }
+
+    /** `seenBy`: the inputs of the node whose `check` or `diff` revealed the change. */
+    private async planned(change: PlannedChange, seenBy: Bag): Promise<void> {
+        if (this.intents.get(seenBy["owner"])?.["isPreview"] !== true || !isLive()) return;
+        await Promise.resolve(change);
+    }
+}
+
+interface Order {
+    readonly deletesFirst: boolean;
+    readonly isCertain: boolean;
+}
+
+function isLive(): boolean {
+    const mode = process.env[PREVIEW_VARIABLE] ?? "";
+    if (["", "offline", "live"].includes(mode)) return mode === "live";
+    throw new InputError({ stage: "reading the environment", what: `${PREVIEW_VARIABLE} must be "offline" or "live"` });
+}
+
+function logOf(inputs: Bag): Log {
+    return prefixedLog(resourceName(inputs));
+}

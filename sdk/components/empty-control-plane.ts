@@ -1,0 +1,38 @@
+/** A control plane without hosts has no node through which the provider could tell its `up` from a `destroy` (safety.md 29). */
+import type * as pulumi from "@pulumi/pulumi";
+import { MkeError } from "../../provider/basics/errors";
+import { END_DELIBERATELY } from "../../provider/decide/plans/run-guards";
+import type { ClusterArgs } from "../connection-args";
+import { ownerIn } from "../owner";
+import { ProgramError, showPlainly } from "../program-error";
+import { sdk } from "../program-sdk";
+
+const load = () =>
+    require("../../provider/inspect/other-controllers") as typeof import("../../provider/inspect/other-controllers");
+
+export function requireNamedControllers(name: string, controllers: unknown): void {
+    if (controllers !== undefined && !(Array.isArray(controllers) && controllers.length === 0)) return;
+    throw new ProgramError({
+        what: `\`hosts\` of ${JSON.stringify(name)} is empty, which would remove every controller`,
+        advice: `List the hosts, or name the cluster's other controllers in \`cluster.controllers\`. ${END_DELIBERATELY}`,
+        topic: "still-declared",
+    });
+}
+
+/** Resolves once the cluster has confirmed that enough controllers stay. A preview and a test with mocks ask nothing. */
+export function confirmOtherControllers(
+    component: pulumi.Resource,
+    name: string,
+    cluster: pulumi.Input<ClusterArgs>,
+    minControllers: pulumi.Input<number> | undefined,
+): pulumi.Output<void> {
+    const confirmed = sdk.output({ cluster, minControllers }).apply(async (known) => {
+        if (sdk.runtime.isDryRun() || "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {})) return;
+        try {
+            await load().requireOtherControllers({ name, prefix: ownerIn(`${name}-`, component), ...known });
+        } catch (error) {
+            throw error instanceof MkeError ? showPlainly(error) : error;
+        }
+    });
+    return sdk.unsecret(confirmed);
+}
