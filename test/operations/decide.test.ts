@@ -296,18 +296,21 @@ describe("a refusal after an earlier run of ours that did not end", () => {
     it("says only of this run that nothing was changed", () => {
         const asked = session({ inputs: { cluster: limited } });
         const messageOf = (plan: { readonly kind: string }): string => refusedBy(refused(plan), "10.0.0.3").message;
-        assert.match(messageOf(decideRemove(asked, refusing, knowledge)), /\nNothing was changed\./);
+        assert.match(messageOf(decideRemove(asked, refusing, knowledge)), /\nNothing was changed on this node\./);
         for (const kind of ["remove", "reinstall"] as const) {
             const begun = { ...knowledge, record: record(kind) };
-            assert.match(messageOf(decideRemove(asked, refusing, begun)), /\nNothing more was changed\./);
+            assert.match(messageOf(decideRemove(asked, refusing, begun)), /\nNothing more was changed on this node\./);
             const mark = controllerHost("c3", { marker: marker("c3", "controller", { operation: record(kind) }) });
             const marked = { ...refusing, host: mark };
-            assert.match(messageOf(decideRemove(asked, marked, knowledge)), /\nNothing more was changed\./);
+            assert.match(
+                messageOf(decideRemove(asked, marked, knowledge)),
+                /\nNothing more was changed on this node\./,
+            );
             const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachable: "another host key" };
-            assert.match(messageOf(decideUpdate(asked, keyed, begun)), / Nothing more was changed\./);
+            assert.match(messageOf(decideUpdate(asked, keyed, begun)), / Nothing more was changed on this node\./);
         }
         const others = { ...knowledge, record: record("remove", { owner: "organization/other/dev/x" }) };
-        assert.match(messageOf(decideRemove(asked, refusing, others)), /\nNothing was changed\./);
+        assert.match(messageOf(decideRemove(asked, refusing, others)), /\nNothing was changed on this node\./);
     });
 });
 

@@ -86,7 +86,7 @@ describe("the patience of an operation", () => {
         const refused = { refused: refuse("two members", []) };
         await assert.rejects(
             untilDone(asker, "change", async () => refused),
-            /^RefusedError: planning the operation on 10\.0\.0\.1: two members\nNothing was changed\.$/,
+            /^RefusedError: planning the operation on 10\.0\.0\.1: two members\nNothing was changed on this node\.$/,
         );
     });
 });

@@ -261,10 +261,13 @@ describe("removing a controller", () => {
         Object.assign(unexplained.operation.held, { found: others });
         await assert.rejects(
             removeC3(unexplained, { member: undefined, steps: LEFT_ALREADY }),
-            /Node w9 is NotReady\nNothing more was changed\. Repair this first/,
+            /Node w9 is NotReady\nNothing more was changed on this node\. Repair this first/,
         );
         const first = leaving({ cluster: cluster({ nodes }) });
-        await assert.rejects(removeC3(first), /Node w9 is NotReady\nNothing was changed\. Repair this first/);
+        await assert.rejects(
+            removeC3(first),
+            /Node w9 is NotReady\nNothing was changed on this node\. Repair this first/,
+        );
     });
 
     it("goes on with what follows a change of members, and still says which, however often it is interrupted", async () => {

@@ -38,10 +38,10 @@ describe("commands of the program", () => {
     });
 
     const failures = [
-        ["beforeAdd", runBeforeAdd, false, /Nothing was changed\. Fix the command/],
-        ["beforeAdd", runBeforeAdd, true, /Nothing more was changed\./],
+        ["beforeAdd", runBeforeAdd, false, /Nothing was changed on this node\. Fix the command/],
+        ["beforeAdd", runBeforeAdd, true, /Nothing more was changed on this node\./],
         ["afterAdd", runAfterAdd, false, /The node has joined\. Fix/],
-        ["beforeRemove", runBeforeRemove, false, /Nothing was changed\. The hook is read from the state/],
+        ["beforeRemove", runBeforeRemove, false, /Nothing was changed on this node\. The hook is read from the state/],
         ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
     ] as const;
     for (const [hook, run, begunBefore, advice] of failures) {

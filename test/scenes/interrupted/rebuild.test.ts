@@ -145,7 +145,7 @@ describe("a node that was lost behind our back", function () {
             });
             await assert.rejects(world.update("w1", made.id, outs, { timeouts: { ready: 3 } }), (error: Error) => {
                 assert.match(error.message, words);
-                assert.match(error.message, /Nothing more was changed\./);
+                assert.match(error.message, /Nothing more was changed on this node\./);
                 return true;
             });
         });

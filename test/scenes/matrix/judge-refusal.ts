@@ -26,7 +26,11 @@ export async function judgeRefusal(
             return [`it ended with ${found === undefined ? "success" : messageOf(found)}`];
         const { message, details, topic } = found;
         return [
-            ...[`scenario ${scenario} (${title})`, ...(verdict === undefined ? [] : [verdict]), "Nothing was changed."]
+            ...[
+                `scenario ${scenario} (${title})`,
+                ...(verdict === undefined ? [] : [verdict]),
+                "Nothing was changed on this node.",
+            ]
                 .filter((words) => !message.includes(words))
                 .map((words) => `its error does not say "${words}": ${message}`),
             ...((details.output ?? "") === "" ? ["its error names no evidence"] : []),

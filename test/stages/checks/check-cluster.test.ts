@@ -109,7 +109,7 @@ describe("nodes that other operations move", () => {
         const left = { ...notReady(1), heartbeats: {} };
         await assert.rejects(
             require_(left, NO_ONE, { kube: { leases: async () => [] } }),
-            /Node w1 is NotReady\nNothing was changed\.[^]*`kubectl delete node w1`/,
+            /Node w1 is NotReady\nNothing was changed on this node\.[^]*`kubectl delete node w1`/,
         );
     });
 

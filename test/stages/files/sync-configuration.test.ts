@@ -59,7 +59,7 @@ describe("the files a joining controller needs", () => {
         given.files.set("/srv/etcd/member/snap/db", "");
         await refused(
             given,
-            /the host holds the data of an earlier etcd member: \/srv\/etcd[^]*Nothing more was changed\./,
+            /the host holds the data of an earlier etcd member: \/srv\/etcd[^]*Nothing more was changed on this node\./,
         );
     });
 

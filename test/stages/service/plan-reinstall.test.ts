@@ -182,7 +182,10 @@ describe("what a change of settings needs", () => {
         it(`is refused where ${title}`, async () => {
             await assert.rejects(plan(made()), (error: Error) => {
                 assert.match(error.message, says);
-                assert.match(error.message, /Nothing was changed\.\nRunbook: docs\/runbook\.md#k0s-settings/);
+                assert.match(
+                    error.message,
+                    /Nothing was changed on this node\.\nRunbook: docs\/runbook\.md#k0s-settings/,
+                );
                 return true;
             });
         });
@@ -246,7 +249,10 @@ describe("k0s's own word on a change of settings", () => {
         const before = [...made.files];
         await assert.rejects(attempt(made), (error: Error) => {
             assert.match(error.message, says);
-            assert.match(error.message, /Create them on this host.*Nothing was changed\.\nRunbook: .*#k0s-settings/);
+            assert.match(
+                error.message,
+                /Create them on this host.*Nothing was changed on this node\.\nRunbook: .*#k0s-settings/,
+            );
             return true;
         });
         assert.deepEqual([...made.files], before);

@@ -9,7 +9,7 @@ import { Show } from "./show";
 const REFUSAL = [
     "cannot be removed: 2 of 3 voting members are healthy: without this member etcd would lose its quorum",
     "): unhealthy",
-    "Nothing was changed.",
+    "Nothing was changed on this node.",
     "Runbook: docs/runbook.md#quorum",
 ];
 

@@ -179,7 +179,7 @@ export class Judge {
             if (error !== undefined && (!CLEAR.test(error.message) || CRASH.test(error.message))) {
                 this.violations.push(`${what} of ${node} failed without a clear error: ${error.message}`);
             }
-            if (error !== undefined && /\nNothing was changed\.$/.test(error.message)) {
+            if (error !== undefined && /\nNothing was changed on this node\.$/.test(error.message)) {
                 this.violations.push(`${what} of ${node} was refused without a next step: ${error.message}`);
             }
             const host = this.sim.find(node);

@@ -40,7 +40,8 @@ export class Judge {
     async judge(outcome: Outcome): Promise<void> {
         for (const error of outcome.errors) {
             if (!CLEAR.test(error) || CRASH.test(error)) this.violations.push(`an error that is not clear: ${error}`);
-            if (/\nNothing was changed\.$/.test(error)) this.violations.push(`an error without a next step: ${error}`);
+            if (/\nNothing was changed on this node\.$/.test(error))
+                this.violations.push(`an error without a next step: ${error}`);
         }
         const etcds = await this.etcds(outcome.inTrouble);
         const ids = new Set(etcds.map(({ clusterId }) => clusterId));
