@@ -29,6 +29,7 @@ export type {
     K0sProgramSpec,
     K0sStorageSpec,
 } from "./k0s-config";
+export type { BareAddress, ClusterInputs, Connection, ControllerAddress } from "./output-types";
 export type { NodeResult } from "./result";
 export type { GetClusterArgs, GetKubeconfigArgs, LookArgs } from "./functions";
 export { getCluster, getClusterOutput, getKubeconfig, getKubeconfigOutput } from "./functions";
@@ -41,11 +42,8 @@ export { MkeControlPlane, type MkeControlPlaneArgs } from "./components/control-
 export { MkeWorkerPool, type MkeWorkerPoolArgs } from "./components/worker-pool";
 export type {
     BackupInputs,
-    Connection,
     DirectConnection,
     DrainInputs,
-    GivenCluster as ClusterInputs,
-    GivenController as ControllerAddress,
     HookInputs,
     HostFile,
     K0sSource,

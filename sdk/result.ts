@@ -4,7 +4,6 @@ import type {
     BackupInputs,
     DirectConnection,
     DrainInputs,
-    GivenCluster,
     HookInputs,
     HostFile,
     K0sSource,
@@ -17,6 +16,7 @@ import type {
 } from "../provider/model/inputs";
 import type { Origin } from "../provider/model/host";
 import type { NodeStatus } from "../provider/state/outputs";
+import type { ClusterInputs } from "./output-types";
 
 /**
  * Outputs common to controllers and workers: the inputs with defaults applied, and the observed state. Only
@@ -34,7 +34,7 @@ export interface NodeResult {
      * The `cluster` input. Secret if it contains a key or password; use `controllers` and `clusterId` for non-secret
      * values.
      */
-    readonly cluster: Output<GivenCluster>;
+    readonly cluster: Output<ClusterInputs<DirectConnection>>;
     /** Role of the node: `controller+worker`, `controller` or `worker`. */
     readonly role: Output<Role>;
     /** The `privateAddress` input, if set. See `peerAddress` for the address in use. */
