@@ -1,16 +1,16 @@
 import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
-import { MkeError, RefusedError } from "../basics/errors";
+import { MkeError } from "../basics/errors";
 import { addressesOf, shareAddress } from "../model/addresses";
 import type { ClusterFacts, Member } from "../model/cluster";
 import { glanceSeconds, type Session } from "./session";
 import { probePaths } from "./layout";
 
 /**
- * Fails before the first join if `cluster.maxControllers` would stop this run halfway. `undone`: a member of an interrupted join, which
- * is removed first.
+ * Warns before a join if `cluster.maxControllers` would refuse a later join of this run. It cannot refuse, because a provider does not
+ * see `--target`. `undone`: a member of an interrupted join, which is removed first.
  */
-export async function requireRoomForAll(
+export async function warnOfTightLimit(
     session: Session,
     cluster: ClusterFacts,
     undone: Member | undefined,
@@ -25,16 +25,12 @@ export async function requireRoomForAll(
     const joining = await Promise.all(others.map((host) => hasYetToJoin(session, host, peers)));
     const peak = members.length + 1 + joining.filter(Boolean).length;
     if (peak <= maxControllers) return;
-    throw new RefusedError({
-        stage: "planning the operation",
-        host: inputs.host,
-        what: `there would be ${peak} controllers, more than cluster.maxControllers (${maxControllers})`,
-        advice:
-            "Nothing was changed. All new controllers join before the first old one leaves: " +
-            `set \`cluster.maxControllers\` to ${peak}, or change fewer hosts in the program at a time. ` +
-            "A `--target` that includes the first host of an MkeControlPlane counts all its new hosts.",
-        topic: "quorum",
-    });
+    session.log.line(
+        `warning: if all new hosts join in this run, there would be ${peak} controllers, and the join that exceeds ` +
+            `cluster.maxControllers (${maxControllers}) is refused. New controllers join before old ones leave: ` +
+            `set \`cluster.maxControllers\` to ${peak}, or replace fewer hosts per run, for example with --target`,
+        "quiet",
+    );
 }
 
 function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] {

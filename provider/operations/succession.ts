@@ -23,7 +23,7 @@ import { planConfiguration } from "../stages/files/sync-configuration";
 import { inputsOf } from "../state/outputs";
 import { type Added, type Addition, addition, controllers } from "./add-node";
 import { type Abandon, attempt, Rest, type Seen } from "./attempt";
-import { requireRoomForAll } from "./controller-limit";
+import { warnOfTightLimit } from "./controller-limit";
 import type { AddOnHost } from "./decide";
 import type { Situation } from "./look";
 import { removeDead } from "./remove-dead";
@@ -56,7 +56,7 @@ export function addAsSuccessor<T = never>(
         act: async (decided, locked) => {
             const { situation, plan } = decided;
             if (plan.steps.kind !== "join") return addition(own).act(decided, locked);
-            await requireRoomForAll(locked.session, withoutNodes(situation.cluster, plan.blocking), plan.undo?.member);
+            await warnOfTightLimit(locked.session, withoutNodes(situation.cluster, plan.blocking), plan.undo?.member);
             if (plan.blocking.length === 0) return join(own, decided, locked, tried.length > 0);
             await checkSuccessor(own, decided, locked);
             return new Rest(async () => {

@@ -5,13 +5,13 @@ import { type Bag, bagOf, textOf, UNKNOWN } from "../model/bag";
 import { unsupportedVersion, isOlder } from "../model/k0s-version";
 import type { DiffResult } from "./diff";
 
-/** For `check`. `k0s.version` has no effect on a node that is in the state or can only be adopted. */
+/** For `check`. Only `adopt: "never"` proves that a new node is installed; any other host may be a member already. */
 export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
-    if (olds["host"] !== undefined || adopt === "required" || adopt === UNKNOWN) return [];
+    if (olds["host"] !== undefined || adopt !== "never") return [];
     const { version } = bagOf(k0s);
     const problem = typeof version === "string" ? unsupportedVersion(version) : undefined;
     if (problem === undefined) return [];
-    const reason = `is not supported: ${problem}. To adopt an existing node of this version, set adopt: "required"`;
+    const reason = `is not supported: ${problem}. To adopt an existing node of this version, remove adopt: "never"`;
     return [{ property: "k0s.version", reason }];
 }
 

@@ -20,12 +20,13 @@ async function replaces(k0sVersion: string, more: Bag): Promise<string[]> {
 describe("k0s versions in a preview", () => {
     afterEach(() => void newRun());
 
-    it("rejects an unsupported k0s.version only for a node that may be installed", async () => {
+    it("rejects an unsupported k0s.version only for a node that cannot be adopted", async () => {
         const k0s = { version: OLD };
-        assert.deepEqual(await failures({}, { k0s }), ["k0s.version"]);
-        assert.deepEqual(await failures({}, { k0s: { version: MKE_41 } }), []);
+        assert.deepEqual(await failures({}, { k0s, adopt: "never" }), ["k0s.version"]);
+        assert.deepEqual(await failures({}, { k0s }), []);
+        assert.deepEqual(await failures({}, { k0s: { version: MKE_41 }, adopt: "never" }), []);
         assert.deepEqual(await failures({}, { k0s, adopt: "required" }), []);
-        assert.deepEqual(await failures({ ...BASE, k0s }, { k0s }), []);
+        assert.deepEqual(await failures({ ...BASE, k0s }, { k0s, adopt: "never" }), []);
     });
 
     it("refuses a replacement whose successor could not be installed", async () => {

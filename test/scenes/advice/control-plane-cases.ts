@@ -86,9 +86,19 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
             });
             await site.up(plane("c1", "c2"));
             const replaced = plane("c3", "c4");
-            await site.refused(replaced, /there would be 4 controllers/);
-            await site.up(replaced, { targets: ["plane-b"] });
-            await site.converge(replaced, ["c3", "c4"], { targets: ["plane-a"] });
+            await site.up(replaced, { targets: ["plane-a"] });
+            assert.deepEqual(site.sim.memberNames(), ["c2", "c3"]);
+            await site.converge(replaced, ["c3", "c4"], { targets: ["plane-b"] });
+        },
+    },
+    {
+        title: "adopts members with a k0s.version below 1.32, and refuses to install it",
+        controllers: 2,
+        async play(site) {
+            const k0s = { version: "v1.31.2+k0s.0" };
+            await site.converge({ k0s, hosts: ["c1", "c2"].map(site.address) }, ["c1", "c2"]);
+            await site.refused({ k0s, hosts: ["c1", "c2", "c3"].map(site.address) }, /new nodes need 1\.32/);
+            assert.equal(site.sim.find("c3").units.installed, undefined);
         },
     },
     {

@@ -68,13 +68,15 @@ describeEngine("the limits of a control plane", (start) => {
         await outage.reaches({ controllers: { a: "c1", b: "c2" }, ...PERMITTED }, { refresh: true });
     });
 
-    it("leave room to replace five controllers; an explicit one that does not fails before the first join @long", async () => {
+    it("leave room to replace five controllers; a tight explicit one warns, and refuses the join that exceeds it @long", async () => {
         const outage = await Outage.start(start, { controllers: FIVE });
         const controllers = { a: "c6", b: "c7", c: "c8", d: "c9", e: "c10" };
-        await outage.refuses(
-            { controllers, plane: { cluster: { maxControllers: 7 } } },
-            /set `cluster.maxControllers` to 10/,
+        await assert.rejects(
+            outage.up({ controllers, plane: { cluster: { maxControllers: 7 } } }),
+            /there would be 8 controllers, more than cluster.maxControllers \(7\)/,
         );
+        assert.match(outage.scene.engine.output.join(""), /warning: .*set `cluster.maxControllers` to 10/);
+        assert.equal(outage.members().length, 7);
         await outage.reaches({ controllers });
     });
 });
