@@ -1,6 +1,6 @@
 import {
     Composer,
-    type CST,
+    CST,
     type Document,
     type DocumentOptions,
     isNode,
@@ -17,6 +17,12 @@ type Options = ParseOptions & DocumentOptions & SchemaOptions & { readonly lineC
 
 /** Deeper than any file that people or programs write. */
 const MAX_DEPTH = 200;
+/** The library needs hundreds of bytes for each token. 20,000 hosts with 17 fields each have 1,310,000. */
+const MAX_TOKENS = 1_500_000;
+const MAX_DOCUMENTS = 10_000;
+/** White space takes less memory, and counts as a fraction of a token. */
+const WHITE_SPACE = /^[ \t\r\n]/;
+const WHITE_SPACE_WEIGHT = 0.25;
 
 /**
  * The documents of a text that nobody has checked, each with its errors. The library calls itself for each level of a text, and a
@@ -24,22 +30,39 @@ const MAX_DEPTH = 200;
  */
 export function yamlDocuments(text: string, options: Options = {}): Document[] {
     const composer = new Composer({ ...options, logLevel: "error" });
-    const documents = [...composer.compose(tokensOf(text, options.lineCounter))];
+    const documents: Document[] = [];
+    const { stackTraceLimit } = Error;
+    // The library creates an Error for each bad token, and their stack traces would fill the heap.
+    Error.stackTraceLimit = 0;
+    try {
+        for (const document of composer.compose(tokensOf(text, options.lineCounter))) {
+            if (documents.push(document) > MAX_DOCUMENTS) {
+                refuse(document.range[0], `It exceeds the limit of ${MAX_DOCUMENTS} documents`);
+            }
+        }
+    } finally {
+        Error.stackTraceLimit = stackTraceLimit;
+    }
     documents.forEach(refuseEndless);
     return documents;
 }
 
-/** As the library's own parser does it, but for the limit. */
+/** As the library's own parser does it, but for the limits. */
 function* tokensOf(text: string, lines: LineCounter | undefined): Generator<CST.Token> {
     const parser = new Parser(lines?.addNewLine);
     lines?.addNewLine(0);
+    let tokens = 0;
     for (const lexeme of new Lexer().lex(text)) {
         yield* parser.next(lexeme);
-        if (parser.stack.length <= MAX_DEPTH) continue;
-        const { offset } = parser;
-        throw new YAMLParseError([offset, offset + 1], "IMPOSSIBLE", "It is nested too deeply");
+        if (lexeme !== CST.SCALAR) tokens += WHITE_SPACE.test(lexeme) ? WHITE_SPACE_WEIGHT : 1;
+        if (tokens > MAX_TOKENS) refuse(parser.offset, `It exceeds the limit of ${MAX_TOKENS} YAML tokens`);
+        if (parser.stack.length > MAX_DEPTH) refuse(parser.offset, "It is nested too deeply");
     }
     yield* parser.end();
+}
+
+function refuse(offset: number, message: string): never {
+    throw new YAMLParseError([offset, offset + 1], "IMPOSSIBLE", message);
 }
 
 /** An alias of what it stands in itself: whoever followed it would not come to an end. */

@@ -138,6 +138,11 @@ describe("reading a hosts file strictly", () => {
         ["controllers: [a]\ncontrollers: [b]", /^f:2:1: Map keys must be unique/],
         ["controllers: [a]\nworkers: *w", /^f:2:10: .* no anchor/],
         [["a0: &a0 x", ...nested].join("\n"), /limit of 2000000 values/],
+        [
+            `---\n${["a0: &a0 x", ...nested.slice(0, 16)].join("\n")}\n`.repeat(20),
+            /^f:\d{2,}:.* limit of 2000000 values/,
+        ],
+        ["---\n".repeat(10_001), /limit of 10000 documents/],
         [`workers: [${"a,".repeat(20_001)}]`, /the limit is 20000/],
     ];
     for (const [text, error] of rejected) it(`rejects: ${error.source}`, () => assert.match(errorsOf(text), error));

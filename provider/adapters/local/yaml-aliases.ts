@@ -1,6 +1,6 @@
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type Node, type YAMLMap, YAMLParseError } from "yaml";
 
-/** Limits on a document with its aliases expanded. A few lines of nested aliases can stand for billions of values. */
+/** Limits on a file with its aliases expanded. A few lines of nested aliases can stand for billions of values. */
 const MAX_VALUES = 2_000_000;
 const MAX_DEPTH = 200;
 /** A long string counts as several values. */
@@ -13,9 +13,10 @@ interface Extent {
 
 /**
  * Replaces each alias with the node it refers to, and rejects duplicate keys, in one pass. The library does both in quadratic time,
- * and reports a bad alias without its position.
+ * and reports a bad alias without its position. `before`: the number of values in the file's earlier documents. Returns that number
+ * with this document included.
  */
-export function inlineAliases(document: Document): void {
+export function inlineAliases(document: Document, before: number): number {
     const anchors = new Map<string, Node>();
     const extents = new Map<Node, Extent>();
 
@@ -38,7 +39,8 @@ export function inlineAliases(document: Document): void {
             const child = inline(given);
             extent.values += child.values;
             extent.depth = Math.max(extent.depth, child.depth + 1);
-            if (extent.values > MAX_VALUES) fail(given, `Aliases expand beyond the limit of ${MAX_VALUES} values`);
+            if (before + extent.values > MAX_VALUES)
+                fail(given, `Aliases expand beyond the limit of ${MAX_VALUES} values`);
             if (extent.depth > MAX_DEPTH) fail(given, `Aliases are nested beyond the limit of ${MAX_DEPTH} levels`);
             return child.node;
         };
@@ -55,7 +57,7 @@ export function inlineAliases(document: Document): void {
         return extent;
     }
 
-    inline(document.contents);
+    return before + inline(document.contents).values;
 }
 
 export function isMergeKey(key: unknown): boolean {

@@ -47,11 +47,12 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
         const { line, col } = lines.linePos(offset);
         return { line: Math.max(line, 1), column: Math.max(col, 1) };
     };
+    let values = 0;
     try {
         return yamlDocuments(text, { lineCounter: lines, merge: true, uniqueKeys: false }).map((document) => {
             const [error] = document.errors;
             if (error !== undefined) throw error;
-            inlineAliases(document);
+            values = inlineAliases(document, values);
             const value = valueOf(document);
             restoreSpelling(document.contents);
             return { value, verbatim: valueOf(document), placeOf: (path) => placeAt(offsetOf(document, path)) };
