@@ -3,7 +3,7 @@ import type { Variable, Variables } from "../provider/hosts-file";
 import { isBag } from "../provider/model/bag";
 import { type Code, code, comment, isCode, property } from "./code";
 
-type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset";
+type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
 
 /** What the reader does to the value of a field, repeated in the program for a value that comes from the environment. */
 const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) => Code])[] = [
@@ -69,12 +69,18 @@ export class Expressions {
             ...ifUsed(
                 "baseDir",
                 code``,
-                comment("The directory of the converted file. Change it if the files move."),
+                comment("The directory of the converted file, relative to the Pulumi project."),
                 code`const baseDir = ${this.directory};`,
             ),
             ...ifUsed(
                 "localPath",
                 code`const localPath = (path: string) => (path.startsWith("~/") ? join(homedir(), path.slice(2)) : resolve(baseDir, path));`,
+            ),
+            ...ifUsed(
+                "environment",
+                code``,
+                comment("As in k0sctl, $NAME and $1 are environment variables anywhere in the file, even in a script."),
+                comment("For a literal $, write $$ in the file and convert it again."),
             ),
             ...ifUsed(
                 "unset",
@@ -93,7 +99,7 @@ export class Expressions {
 
     private part(part: string | Variable): Code {
         if (typeof part === "string") return code`${part}`;
-        const value = property(code`process.env`, part.name);
+        const value = this.using(["environment"], property(code`process.env`, part.name));
         switch (part.useWord) {
             case "never":
                 return this.using(["unset"], code`(${value} ?? unset(${part.name}))`);

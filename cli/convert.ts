@@ -1,4 +1,4 @@
-import { dirname, resolve } from "node:path";
+import { dirname, isAbsolute, relative, sep } from "node:path";
 import { hostsIn } from "../provider/hosts-file/read";
 import type { Command } from "./program";
 import { programFor } from "./convert-program";
@@ -19,12 +19,18 @@ export const convert: Command = (program, { stdout }, does) =>
                 .options(OVERRIDE_OPTIONS),
         ({ file, ...flags }) => {
             const print = async (): Promise<typeof EXIT.fine> => {
-                const overrides = overridesOf(flags);
-                stdout.write(
-                    programFor(hostsIn(file, { ...overrides, deferred: true }), resolve(dirname(file)), overrides),
+                const overrides = overridesOf(flags, (path) =>
+                    isAbsolute(path) ? path : portablePath(dirname(file), path),
                 );
+                const directory = portablePath(".", dirname(file));
+                stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides));
                 return EXIT.fine;
             };
             return does(print());
         },
     );
+
+/** A relative path that also holds in another checkout, on any platform. */
+function portablePath(from: string, to: string): string {
+    return relative(from, to).replaceAll(sep, "/") || ".";
+}

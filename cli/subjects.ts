@@ -38,8 +38,12 @@ export interface FileFlags {
     readonly strict?: boolean | undefined;
 }
 
-export function overridesOf({ openSsh = false, sshConfig, controller = [] }: FileFlags): Overrides {
-    return { openSsh: sshConfig === undefined ? openSsh : { configFile: resolve(sshConfig) }, controllers: controller };
+/** `pathOf` converts a path on the command line to an absolute one, or to one relative to the hosts file. */
+export function overridesOf(
+    { openSsh = false, sshConfig, controller = [] }: FileFlags,
+    pathOf: (path: string) => string = resolve,
+): Overrides {
+    return { openSsh: sshConfig === undefined ? openSsh : { configFile: pathOf(sshConfig) }, controllers: controller };
 }
 
 /** The nodes in a hosts file, or in a stack export on standard input. Prints the file's warnings. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { compileFunction } from "node:vm";
@@ -11,6 +12,7 @@ import { readHostsFile, type ReadOptions } from "../../provider/hosts-file";
 import type { Bag } from "../../provider/model/bag";
 import { complaintsAbout } from "../docs/compiler";
 import { k0sctl, KEY, read } from "../hosts-file/files";
+import { root } from "../world/support/root";
 import { HostsFolder, pulumiMke } from "./command";
 
 /** Runs a generated program; returns the arguments of its resources and the key files it read. */
@@ -121,6 +123,39 @@ describe("the program that convert prints", function () {
 
     it("does not generate a name that the file uses", () => {
         assert.deepEqual(convert("controllers: [a, { host: b, name: c1 }]").match(/(?<=Node\(")\w+/g), ["c2", "c1"]);
+    });
+
+    it("explains how to write a literal $ if the file has variables", () => {
+        const script = (data: string): string =>
+            convert(k0sctl(`role: controller, ssh: { address: c1 }, files: [{ dst: /x.sh, data: "${data}" }]`));
+        assert.match(script("echo $1"), /^\/\/ For a literal \$, write \$\$/m);
+        assert.doesNotMatch(script("echo $$1"), /For a literal/);
+    });
+
+    /** Runs `convert` in its own process, in the folder and with a 1 GiB heap. */
+    const convertInFolder = (...args: string[]) =>
+        spawnSync(process.execPath, ["--max-old-space-size=1024", join(root, "dist/cli/main.js"), "convert", ...args], {
+            cwd: folder.path,
+            encoding: "utf8",
+        });
+
+    it("has no absolute path, so that it runs in another checkout", () => {
+        mkdirSync(folder.file("infra"));
+        const hosts = ["role: controller, ssh: { address: c1, keyPath: ./key }"];
+        writeFileSync(folder.file("infra/k0sctl.yaml"), k0sctl(...hosts));
+        const { stdout } = convertInFolder("infra/k0sctl.yaml");
+        assert.deepEqual(execute(stdout).keys, new Set([resolve("infra/key")]));
+        const [node] = execute(convertInFolder("infra/k0sctl.yaml", "--ssh-config", "config").stdout).resources;
+        assert.deepEqual(node?.["connection"], {
+            openSsh: { identityFile: resolve("infra/key"), configFile: resolve("config") },
+        });
+    });
+
+    it("is refused for a flat 8 MB list without exhausting the heap @long", () => {
+        writeFileSync(folder.file("flat.yaml"), `controllers: [c1]\nx: [${"a,".repeat(4e6)}a]\n`);
+        const { status, stderr } = convertInFolder("flat.yaml");
+        assert.equal(status, 4, stderr);
+        assert.match(stderr, /limit of 1500000 YAML tokens/);
     });
 
     it("applies --controller and --ssh-config", async () => {
