@@ -3,6 +3,7 @@ import { InputError, MkeError } from "../provider/basics/errors";
 import type { ClusterReport } from "../provider/inspect";
 import type { Bag } from "../provider/model/bag";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
+import { pendingFor } from "./pending";
 import { showPlainly } from "./program-error";
 import { sdk } from "./program-sdk";
 
@@ -59,26 +60,26 @@ export function getCluster(args: pulumi.Unwrap<GetClusterArgs>): Promise<Cluster
 }
 
 /**
- * Like `getCluster`, but accepts and returns outputs. In a preview the result is unknown if an argument is unknown or,
- * with a warning, if no controller is reachable.
+ * Like `getCluster`, but accepts and returns outputs. In a preview the result is unknown if an argument is unknown, if the
+ * controllers have yet to be created or, with a warning, if no controller is reachable.
  */
 export function getClusterOutput(
     args: GetClusterArgs & { readonly optional: true },
 ): pulumi.Output<ClusterReport | undefined>;
 export function getClusterOutput(args: GetClusterArgs & { readonly optional?: false }): pulumi.Output<ClusterReport>;
 export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterReport | undefined> {
-    const found = sdk.output(args).apply((known) => orUnknown("getCluster", () => clusterOf(known)));
+    const found = queried("getCluster", args, clusterOf);
     // The logins are secret, and nothing of them is in the answer.
     return sdk.unsecret(found);
 }
 
 /**
  * Returns a kubeconfig as a secret, for `@pulumi/kubernetes` or kubectl. It is identical across runs until its
- * certificate is renewed. In a preview it is unknown if an argument is unknown, if the certificate has yet to be
- * issued or, with a warning, if no controller is reachable.
+ * certificate is renewed. In a preview it is unknown if an argument is unknown, if the controllers or the
+ * certificate have yet to be created or, with a warning, if no controller is reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
-    const found = sdk.output(args).apply((known) => orUnknown("getKubeconfig", () => kubeconfigOf(known)));
+    const found = queried("getKubeconfig", args, kubeconfigOf);
     return sdk.secret<string>(found);
 }
 
@@ -108,15 +109,20 @@ async function kubeconfigOf(args: object): Promise<string> {
     return (await shownPlainly(find)) ?? UNKNOWN;
 }
 
-/** Arguments that are wrong are an error in a preview too. */
-async function orUnknown<T>(name: string, ask: () => Promise<T>): Promise<T> {
-    try {
-        return await ask();
-    } catch (error) {
-        if (!sdk.runtime.isDryRun() || !(error instanceof MkeError) || error instanceof InputError) throw error;
-        await sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`);
-        return UNKNOWN;
-    }
+/** Runs the query once its arguments are known. In a preview a failure gives an unknown result, unless an argument is invalid. */
+function queried<T>(name: string, args: LookArgs, query: (known: object) => Promise<T>): pulumi.Output<T> {
+    const given = sdk.output(args);
+    return given.apply(async (known) => {
+        try {
+            return await query(known);
+        } catch (error) {
+            if (!sdk.runtime.isDryRun() || !(error instanceof MkeError) || error instanceof InputError) throw error;
+            await (load().awaitsController(error, known, await pendingFor(given))
+                ? sdk.log.info(`${name}: the result is unknown until the controllers have been created`)
+                : sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`));
+            return UNKNOWN;
+        }
+    });
 }
 
 /** An output with this in it is one that is not known yet, whatever its type. */

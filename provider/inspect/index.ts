@@ -2,4 +2,5 @@
 export { clusterInputs, kubeconfigInputs } from "../inputs/functions";
 export { lookAtCluster } from "./cluster";
 export { kubeconfigOf } from "./kubeconfig";
+export { awaitsController } from "./pending";
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "./report";

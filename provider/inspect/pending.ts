@@ -1,0 +1,21 @@
+import { ConnectionError, type MkeError } from "../basics/errors";
+import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
+import { shareAddress } from "../model/addresses";
+import { type Bag, bagOf, textOf } from "../model/bag";
+
+/** What a previewed run creates or replaces before it calls a function. */
+export interface Pending {
+    /** Hosts of controller resources. */
+    readonly controllers: readonly string[];
+    /** Whether their machines may not exist yet. */
+    readonly hasMachines: boolean;
+}
+
+/** Whether a query failed only because the run has yet to create a listed controller. `args`: the function's arguments. */
+export function awaitsController(error: MkeError, args: Bag, { controllers, hasMachines }: Pending): boolean {
+    const entries = [bagOf(args["cluster"])["controllers"]].flat();
+    const listed = entries.map((entry) => textOf(typeof entry === "string" ? entry : bagOf(entry)["host"]));
+    if (!shareAddress(listed, controllers)) return false;
+    const areBlank = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
+    return areBlank || (hasMachines && error instanceof ConnectionError);
+}
