@@ -4,9 +4,14 @@ on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
+  contents: read
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
   publish:
+    needs: ci
+    permissions:
+      contents: write
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
@@ -14,8 +19,6 @@ jobs:
         with: { node-version: 20, cache: npm, registry-url: "https://registry.npmjs.org" }
       - run: node build/release-notes.mjs "$GITHUB_REF_NAME" > "$RUNNER_TEMP/notes.md"
       - run: npm ci
-      - run: npm run check
-      - run: npm run test:fast
       - run: npm publish
         env: { NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file "$RUNNER_TEMP/notes.md"
