@@ -39,7 +39,7 @@ export interface Connection {
     readonly hostKey?: string;
     /** Number of failed connection attempts allowed; -1 retries until the timeout. */
     readonly dialErrorLimit: number;
-    /** Timeout of one connection attempt in seconds; 0 means no limit. */
+    /** Timeout of one connection attempt in seconds; 0 means 120. */
     readonly perDialTimeout: number;
     readonly proxy?: ProxyConnection;
     readonly sudoPassword?: string;

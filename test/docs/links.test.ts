@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../world/support/root";
@@ -20,7 +20,31 @@ describe("links between pages", () => {
             [],
         );
     });
+
+    it("lead from a page in the package only to files in the package", () => {
+        const files = packedFiles();
+        const isPacked = (path: string): boolean => files.some((file) => file === path || file.startsWith(`${path}/`));
+        const pages = files.filter((file) => file.endsWith(".md"));
+        assert.ok(pages.includes("docs/runbook.md"));
+        const broken = pages.flatMap((page) =>
+            linksOf(page)
+                .map((link) => link.replace(/#.*/, ""))
+                .filter((path) => path !== "" && !isPacked(join(dirname(page), path)))
+                .map((path) => `${page}: ${path}`),
+        );
+        assert.deepEqual(broken, []);
+    });
 });
+
+/** The files that package.json selects, and those that npm always adds. `npm pack` itself would rebuild `dist`. */
+function packedFiles(): string[] {
+    const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
+    const below = (folder: string): string[] =>
+        readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
+    return [...files, "README.md", "LICENSE", "package.json"].flatMap((entry) =>
+        statSync(join(root, entry)).isDirectory() ? below(entry) : [entry],
+    );
+}
 
 /** Without those to other sites. */
 function linksOf(page: string): string[] {

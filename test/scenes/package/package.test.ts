@@ -80,6 +80,8 @@ describe("the package, as it is installed, loaded and run", function () {
             "dist/provider/adapters/kube/client-node.mjs",
             "dist/hosts.schema.json",
             "docs/runbook.md",
+            "examples/README.md",
+            ".github/SECURITY.md",
             "LICENSE",
         ]) {
             assert.ok(files.includes(`package/${file}`), file);
