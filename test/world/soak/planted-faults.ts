@@ -48,6 +48,8 @@ const UNGUARDED: readonly Edit[] = [
     { file: "adapters/ssh/endpoint", from: /if \(.*originKey.*\)$/m, to: "if (true)" },
 ];
 
+const RUN_GUARDS = "decide/plans/run-guards";
+
 const REPLACED = /somebody's node of this cluster/;
 const DOWN = /loses its power|etcd that hangs/;
 const SMALL = { controllers: 3, workers: 0 };
@@ -237,5 +239,40 @@ export const PLANTED: readonly Planted[] = [
         what: "older backups go",
         edits: [{ file: "adapters/host/backup-answer", from: "KEEP: String(keep)", to: 'KEEP: "1"' }],
         in: { ...CALM, change: "add", backups: true },
+    },
+    {
+        what: "a delete resets a host that the program lists",
+        edits: [does(RUN_GUARDS, "refuseListedHost", "return undefined;")],
+        in: { ...WITH_WORKERS, slips: /pool: renamed/ },
+    },
+    {
+        what: "a node is removed although its successor failed to join",
+        edits: [does(RUN_GUARDS, "refuseWithoutSuccessor", "return undefined;")],
+        in: { ...WITH_WORKERS, slips: /pool: a successor/ },
+    },
+    {
+        what: "a run that declares a control plane destroys its cluster",
+        edits: [
+            does(RUN_GUARDS, "refuseEndOfCluster", "return undefined;"),
+            does("preview/refusals", "refuseDeleteFirst", "return undefined;"),
+        ],
+        in: { controllers: 1, workers: 0, slips: /plane: reinstalled$/, program: { onDestroy: "reset" } },
+    },
+    {
+        what: "onDestroy overrides an explicit minControllers",
+        edits: [
+            { file: "node-provider", from: "async check(olds, news) {", to: "$& delete news.intent?.minControllers;" },
+        ],
+        in: { ...SMALL, slips: /below minControllers/, program: { onDestroy: "reset" } },
+    },
+    {
+        what: "a host is reset before its successor's preflight",
+        edits: [does("operations/check-successor", "checkSuccessor", "return;")],
+        in: { ...WITH_WORKERS, slips: /pool: .* preflight fails/ },
+    },
+    {
+        what: "delete-first replacements do not take turns",
+        edits: [does("operations/delete-first", "limitFor", "return undefined;")],
+        in: { ...WITH_WORKERS, slips: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
     },
 ];

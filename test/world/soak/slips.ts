@@ -171,7 +171,7 @@ function firstProgram({ controllers, workers, running }: Cluster, dice: Dice): P
         isKeyed: dice.chance(0.5),
         hosts: machines.filter((one) => running.includes(one)).map((machine, at) => [`n${at + 1}`, machine]),
         installation: {},
-        ...(name === "plane" && dice.chance(0.35) && { strategy: "in-place" }),
+        ...(dice.chance(0.35) && { strategy: "in-place" }),
     });
     const plane = componentOf("plane", controllers);
     const { length } = plane.hosts;
