@@ -33,6 +33,12 @@ export function nodeNameOf(
     return name.trim().toLowerCase();
 }
 
+/** A node keeps its name if the program drops `nodeName`, so a resumed join or a rebuild must still install it under that name. */
+export function keepingName(inputs: NodeInputs, host: Pick<HostFacts, "hostName">, nodeName: string): NodeInputs {
+    const isSpecified = (inputs.nodeName ?? hostnameOverride(inputs.installFlags)) !== undefined;
+    return isSpecified || nodeNameOf(host, inputs) === nodeName ? inputs : { ...inputs, nodeName };
+}
+
 /** k0s names EtcdMember and ControlNode after the host, whatever the Node is called (observed.md 3). */
 export function objectNameOf(host: Pick<HostFacts, "hostName">): string {
     return host.hostName.trim().toLowerCase();

@@ -1,3 +1,4 @@
+import { keepingName } from "../../decide/host/names";
 import { withoutValues } from "../../adapters/k0s/given-values";
 import { installFlags } from "../../adapters/k0s/install-flags";
 import { JOIN_GUARD_PATH, joinGuard } from "../../adapters/k0s/join-guard";
@@ -81,7 +82,10 @@ export const installService = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const { peerAddress, hostFacts } = operation;
-        const inputs = withMkeDefaults(operation.inputs, await readMkeDefaults(operation));
+        const inputs = withMkeDefaults(
+            keepingName(operation.inputs, hostFacts, operation.nodeName),
+            await readMkeDefaults(operation),
+        );
         const facts = {
             helperArgs: operation.cluster.helperFacts.args ?? [],
             role: inputs.role,
