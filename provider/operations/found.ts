@@ -98,6 +98,7 @@ export function foundHalfMade(operation: HostOperation): FoundOutputs {
         ...identity(operation),
         status: "joining",
         state: "joining: the add did not reach its end",
+        helperHost: operation.cluster.helper.address,
         ...(memberId === undefined ? {} : { memberId: memberIdToHex(memberId) }),
     };
 }
@@ -130,10 +131,10 @@ export function keyToKnow({ connection, host }: NodeInputs, shown: string | unde
 export function foundIn(outs: NodeOutputs): FoundOutputs {
     const { nodeName, status, origin, state, drift, token, installedBinary } = outs;
     const { clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories } = outs;
-    const { machineId, hostKey } = outs;
+    const { machineId, hostKey, helperHost } = outs;
     return {
         ...{ nodeName, status, origin, state, drift, token, installedBinary },
         ...{ clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories },
-        ...{ machineId, hostKey },
+        ...{ machineId, hostKey, helperHost },
     };
 }

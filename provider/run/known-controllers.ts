@@ -71,7 +71,10 @@ export class KnownControllers {
     }
 }
 
-function itself({ role, status, host, connection }: Bag): readonly unknown[] {
+/** A serving controller itself, or the helper of a controller that has not joined. */
+function itself({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
+    const { hostKey: _, ...login } = bagOf(connection);
+    if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: login }];
     const serves = role !== "worker" && (status === "ready" || status === "degraded");
     return serves ? [{ host, connection }] : [];
 }

@@ -42,6 +42,8 @@ export interface FoundOutputs {
     readonly hostKey?: string | undefined;
     /** API server a worker joined through, e.g. `https://10.0.0.1:6443`. */
     readonly apiServer?: string | undefined;
+    /** The controller that an unfinished join went through. It may be the node's predecessor, which the program no longer lists. */
+    readonly helperHost?: string | undefined;
     /** What its k0s was last seen to run with, where that is not what the program says; naming just that is an update. */
     readonly directories?: Directories | undefined;
 }
