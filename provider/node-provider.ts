@@ -98,6 +98,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 // The controllers that a resource names from now on belong to its cluster. Only a worker's successor may join another.
                 const mayMove = isReplaced && kind === "worker";
                 run.controllers.remember(withLogins({ ...news, clusterId: olds["clusterId"] }), mayMove);
+                if (review.isAboutToDelete(news, result))
+                    await asOperation(() => load.deleteFirst().prepareReplacement(run, readable(olds)));
                 return result;
             }),
 
@@ -154,6 +156,7 @@ const load = {
     migrations: () => require("./state/migrations") as typeof import("./state/migrations"),
     state: () => require("./state/outputs") as typeof import("./state/outputs"),
     create: () => require("./operations/create") as Pick<Operations, "create">,
+    deleteFirst: () => require("./operations/delete-first") as typeof import("./operations/delete-first"),
     read: () => require("./operations/read") as Pick<Operations, "read">,
     update: () => require("./operations/update") as Pick<Operations, "update">,
     delete: () => require("./operations/delete") as Pick<Operations, "remove">,

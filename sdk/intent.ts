@@ -19,6 +19,7 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly opts: pulumi.ComponentResourceOptions | undefined;
     /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
     readonly sharesAddresses?: boolean;
+    readonly isWholeCluster?: boolean;
     readonly joinsFirst?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
     readonly dependents?: Dependents;
@@ -37,11 +38,11 @@ const components = new WeakMap<pulumi.Resource, Declared>();
 
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
-    const { kind, name, places, opts, joinsFirst, minControllers, dependents, sharesAddresses } = declaration;
+    const { kind, name, places, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = ownerIn(`${name}-`, component);
     declareGroup({
         ...{ prefix, kind, hosts: places.map(({ key, host }) => ({ key, ...plainHost(host) })), isComponent: true },
-        ...(sharesAddresses === true && { isWholeCluster: true }),
+        ...(isWholeCluster === true && { isWholeCluster }),
     });
     const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
     const hosts = hostList(declaration);
@@ -105,7 +106,7 @@ export function intentProperties(
     const intent = {
         ...own?.intent,
         ...(own?.first.name === name && own.first.intent),
-        ...(sdk.runtime.isDryRun() && { isPreview: true }),
+        phase: sdk.runtime.isDryRun() ? "preview" : "update",
         ...defined({ manifest: manifestFor(kind), deleteBeforeReplace: opts.deleteBeforeReplace }),
     };
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };

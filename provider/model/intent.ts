@@ -28,7 +28,7 @@ export interface ListedHost {
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** `DeclaredGroup[]` as JSON. */
     readonly manifest?: string;
-    readonly isPreview?: true;
+    readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
 }

@@ -13,7 +13,7 @@ export interface DeclaredGroup {
     /** Only addresses that the program gives as plain strings are included. */
     readonly hosts: readonly Pick<ListedHost, "key" | "host">[];
     readonly isComponent?: true;
-    /** A control plane without `cluster.controllers`: its hosts are the only controllers that it knows. */
+    /** A control plane that names no controllers besides its own hosts. */
     readonly isWholeCluster?: true;
 }
 

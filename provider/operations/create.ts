@@ -24,7 +24,7 @@ export async function create(run: Run, given: GivenInputs): Promise<{ id: string
     const node: Node = { inputs: withLogins(given), run, state: {}, progress: newProgress() };
     const { id, found } = await Prefetch.during(node, (prefetch) => add(node, given, prefetch)).catch(
         (error: unknown) => {
-            throw error instanceof MkeError && run.removedFirst.has(given.owner)
+            throw error instanceof MkeError && run.turns.hasRemoved(given.owner)
                 ? error.advising(REMOVED_FIRST)
                 : error;
         },

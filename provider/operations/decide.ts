@@ -73,7 +73,7 @@ export function hasBegun(
     { state, record }: Knowledge,
 ): boolean {
     return (
-        run.removedFirst.has(inputs.owner) ||
+        run.turns.hasRemoved(inputs.owner) ||
         hasBegunBefore({ host, peerAddress, inputs, state, ...defined({ record }) })
     );
 }

@@ -35,7 +35,7 @@ export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
     await requireEngine("delete");
     const inputs = run.removalInputs(outs, inputsOf(outs));
     const node: Node = { inputs, run, state: outs, progress: newProgress(outs.installedBinary) };
-    await beforeSuccessor(node, outs, () => removeListed(node, outs));
+    await beforeSuccessor(run, outs, () => removeListed(node, outs));
 }
 
 async function removeListed(node: Node, outs: NodeOutputs): Promise<void> {

@@ -17,56 +17,68 @@ import { refuseShrinking, tooFew } from "./refusals";
 export class ListReview {
     private readonly compared = new Set<unknown>();
     private readonly reported = new Set<string>();
-    /** By prefix, until a remaining node of that component is checked. */
-    private readonly pending = new Map<string, GroupChange>();
+    /** Changes whose deletes have not been judged yet. */
+    private readonly pending = new Set<GroupChange>();
+    /** By component: the inputs of one of its nodes. */
+    private readonly members = new Map<string | undefined, Bag>();
+    /** By address: the resource that last declared it, and the new resource that now does. */
     private readonly former = new Map<string, string>();
+    private readonly created = new Map<string, Bag>();
 
     constructor(private readonly run: Run) {}
 
-    /** `olds`: the stored inputs. Returns the deletes that this node's inputs can judge, and throws if they would be refused. */
+    /**
+     * `olds`: the stored inputs. Returns the deletes that can be judged by now, and throws if they would be refused. The engine checks
+     * nodes in any order, so a finding waits until both the stored manifest and a node that it concerns have been seen.
+     */
     checked(olds: Bag, inputs: Bag): PlannedChange[] {
-        const changes = STORED_MANIFEST in inputs && "owner" in olds ? this.compare(olds, inputs) : [];
-        const component = this.run.program.componentOf(textOf(inputs["owner"]));
-        const own = component && this.pending.get(component.prefix);
-        if (own !== undefined) {
-            this.pending.delete(component?.prefix ?? "");
-            requireMinimum(own, component?.minControllers, textOf(inputs["host"]));
-        }
-        return [...changes, ...(own === undefined ? [] : [own])].flatMap(({ before: { kind }, departures }) =>
-            departures.map((departure) => ({ action: "delete", kind, ...departure, seenBy: inputs }) as const),
-        );
+        const { program } = this.run;
+        const host = normalAddress(textOf(inputs["host"]));
+        this.members.set(program.componentOf(textOf(inputs["owner"]))?.prefix, inputs);
+        if (!("owner" in olds)) this.created.set(host, inputs);
+        const hosts = "owner" in olds && STORED_MANIFEST in inputs ? this.compare(olds, inputs) : [];
+        for (const one of [host, ...hosts]) this.warnOfRename(one);
+        return [...this.pending].flatMap((change) => {
+            const { before, now, departures } = change;
+            const seenBy = now?.isComponent === true && now.hosts.length > 0 ? this.members.get(now.prefix) : inputs;
+            if (seenBy === undefined) return [];
+            this.pending.delete(change);
+            requireMinimum(
+                change,
+                program.componentOf(textOf(seenBy["owner"]))?.minControllers,
+                textOf(seenBy["host"]),
+            );
+            return departures.map((one) => ({ action: "delete", kind: before.kind, ...one, seenBy }) as const);
+        });
     }
 
-    /** For a resource that is not in the state. The stored manifest may name a node that was never created, so this only warns. */
-    warnOfRename({ owner, host, adopt }: Bag): void {
-        const former = this.former.get(normalAddress(textOf(host)));
-        if (former === undefined || adopt === "takeOver") return;
-        prefixedLog(resourceName({ owner })).line(
-            `warning: ${textOf(host)} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
+    /** The stored manifest may name a node that was never created, so this only warns. */
+    private warnOfRename(host: string): void {
+        const [former, inputs] = [this.former.get(host), this.created.get(host)];
+        if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;
+        prefixedLog(resourceName(inputs)).line(
+            `warning: ${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, or move the node with `adopt: "takeOver"`.',
             "quiet",
         );
     }
 
-    /** Returns the changes of groups that have no node left. */
-    private compare(olds: Bag, inputs: Bag): GroupChange[] {
+    /** Returns the addresses whose resources have left the program. */
+    private compare(olds: Bag, inputs: Bag): string[] {
         const text = olds[STORED_MANIFEST];
         if (text === inputs[STORED_MANIFEST] || (text !== undefined && this.compared.has(text))) return [];
         this.compared.add(text);
         const current = this.run.declarations.groups();
         const stored = text === undefined ? this.withoutManifest(olds, current) : parseManifest(text);
-        for (const [host, owner] of formerOwners(stored, current)) this.former.set(host, owner);
-        const changes = compareGroups(stored, current).filter(({ before }) =>
-            this.isNew(before.prefix + JSON.stringify(before.hosts)),
-        );
-        changes.forEach((change) => this.report(change));
+        for (const change of compareGroups(stored, current)) {
+            if (!this.isNew(JSON.stringify(change.before))) continue;
+            this.report(change);
+            if (change.departures.length > 0) this.pending.add(change);
+        }
         this.reportSeparateControllers(stored, current, olds, inputs);
-        return changes.filter((change) => {
-            const { now } = change;
-            const hasSibling = now?.isComponent === true && now.hosts.length > 0;
-            if (hasSibling) this.pending.set(now.prefix, change);
-            return !hasSibling;
-        });
+        const former = formerOwners(stored, current);
+        for (const [host, owner] of former) this.former.set(host, owner);
+        return former.map(([host]) => host);
     }
 
     /** State of earlier releases has no manifest, but the controllers of a component store its hosts. */
@@ -130,12 +142,8 @@ export class ListReview {
     }
 }
 
-function requireMinimum(
-    { before, now, departures }: GroupChange,
-    minControllers: number | undefined,
-    host: string,
-): void {
-    if (now?.isWholeCluster !== true || minControllers === undefined || departures.length === 0) return;
+function requireMinimum({ before, now }: GroupChange, minControllers: number | undefined, host: string): void {
+    if (now?.isWholeCluster !== true || minControllers === undefined) return;
     const refusal = refuseShrinking(before.hosts.length, now.hosts.length, minControllers);
     if (refusal !== undefined) throw refusedBy(refusal, host);
     if (now.hosts.length < minControllers)

@@ -48,11 +48,10 @@ class Review {
         for (const change of this.lists.checked(olds, inputs)) await this.planned(change, inputs);
         const cascade = this.cascaded.get(owner);
         // In an update, that node has been deleted by now.
-        if (cascade !== undefined && intent["isPreview"] === true) {
+        if (cascade !== undefined && intent["phase"] === "preview") {
             const { old, result } = cascade;
             await this.replaced(kind, old, inputs, result, { deletesFirst: true, isCertain: true });
         } else if (cascade === undefined && !("owner" in olds)) {
-            this.lists.warnOfRename(inputs);
             await this.planned({ action: "create", kind, inputs }, inputs);
         }
     }
@@ -76,6 +75,12 @@ class Review {
             if (result.replaces.length > 0 && holdsUnknown(news)) this.cascaded.set(old.owner, { old, result });
         } else if (result.replaces.length > 0) await this.replaced(kind, old, news, result, this.orderOf(news, result));
         else await this.updated(kind, old, news);
+    }
+
+    /** True in an update, if the engine's next step for this resource is to delete its node. */
+    isAboutToDelete(news: Bag, result: DiffResult): boolean {
+        const isUpdate = this.intents.get(news["owner"])?.["phase"] === "update";
+        return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
     }
 
     private async updated(kind: NodeKind, old: NodeOutputs, news: Bag): Promise<void> {
@@ -146,7 +151,7 @@ class Review {
 
     /** `seenBy`: the inputs of the node whose `check` or `diff` revealed the change. */
     private async planned(change: PlannedChange, seenBy: Bag): Promise<void> {
-        if (this.intents.get(seenBy["owner"])?.["isPreview"] !== true || !isLive()) return;
+        if (this.intents.get(seenBy["owner"])?.["phase"] !== "preview" || !isLive()) return;
         await Promise.resolve(change);
     }
 }

@@ -1,7 +1,7 @@
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeKind } from "../model/inputs";
 import { lifecycleIn } from "../model/intent";
-import { type DeclaredGroup, type DeclaredNode, parseManifest } from "../model/manifest";
+import { type DeclaredGroup, type DeclaredNode, ownersOf, parseManifest } from "../model/manifest";
 import type { NodeOutputs } from "../state/outputs";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -56,7 +56,7 @@ export class Declarations {
 
     creating(kind: NodeKind, owner: unknown): void {
         const entry = this.entries.get(keyOf(kind, owner));
-        if (entry !== undefined) entry.hasBegunCreate = true;
+        if (entry !== undefined) Object.assign(entry, { hasBegunCreate: true, progress: "pending" });
     }
 
     /** A create has probed its host. The machine ID identifies a host that two resources name differently. */
@@ -91,6 +91,13 @@ export class Declarations {
         const entry = this.entryOf(node);
         if (entry === undefined || entry.hasBegunCreate === true) return undefined;
         return (entry.storedToken ?? node.token) === node.token ? { successor: entry.inputs } : undefined;
+    }
+
+    /** True if the engine has checked every node of this node's component. */
+    isLastOfComponent(node: Pick<NodeOutputs, "role" | "owner">): boolean {
+        const { kind = "worker", component } = this.entryOf(node) ?? {};
+        const group = this.groupsByKey.get(keyOf(kind, component));
+        return group !== undefined && ownersOf(group).every((owner) => this.entryFor(kind, owner).inputs !== undefined);
     }
 
     private entryOf({ role, owner }: Pick<NodeOutputs, "role" | "owner">): Entry | undefined {

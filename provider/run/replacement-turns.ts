@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
@@ -9,41 +10,67 @@ export interface Replaced extends Pick<NodeInputs, "owner" | "host" | "role" | "
     readonly clusterId: string | undefined;
 }
 
-/** Milliseconds. The engine starts the create right after the delete, unless it has been cancelled in between. */
-const START_LIMIT = 30_000;
+export interface Turn extends Replaced {
+    /** How many nodes of its control plane or pool may be between their removal and their successor's join. Undefined: any. */
+    readonly limit: number | undefined;
+    readonly log: Log;
+}
 
-/** Makes the delete-first replacements of a control plane or pool take turns; the engine would run all at once (safety.md 32). */
+/** Milliseconds. */
+export interface TurnTiming {
+    /** The engine diffs the nodes of a pool back to back. After a pause this long, no further check is expected. */
+    readonly quiet: number;
+    /** The engine starts the create right after the delete, unless it has been cancelled in between. */
+    readonly start: number;
+}
+
+/**
+ * Orders delete-first replacements, which the engine would run all at once (safety.md 32). After a failure the engine starts no
+ * further step, so a removal that began then would never get its successor.
+ */
 export class ReplacementTurns {
     private readonly queues = new Queues();
+    /** By owner. */
+    private readonly checks = new Map<string, Promise<Turn>>();
     /** By owner: receives the create that ends a turn. */
     private readonly awaited = new Map<string, (create: Promise<unknown>) => void>();
+    private readonly removed = new Set<string>();
     /** By group: joins that an earlier run left unfinished. */
     private readonly resumed = new Map<string, Promise<void>[]>();
     /** By group: a host that has not joined after its predecessor was removed. */
     private readonly missing = new Map<string, string>();
     private failures = 0;
 
-    constructor(private readonly startLimit: number = START_LIMIT) {}
+    constructor(private readonly timing: TurnTiming = { quiet: 1000, start: 30_000 }) {}
 
-    /** Resolves when `removal` has completed. At most `limit` nodes are between that and the end of their successor's create. */
-    remove(node: Replaced, limit: number, log: Log, removal: () => Promise<void>): Promise<void> {
-        const group = groupOf(node);
-        const failuresBefore = this.failures;
-        const waiting = (): void => log.line("waiting for other nodes to be replaced");
+    checkOnce(owner: string, check: () => Promise<Turn>): Promise<Turn> {
+        const result = this.checks.get(owner) ?? this.watching(check);
+        this.checks.set(owner, result);
+        return result;
+    }
+
+    /** Resolves when the node could start, and fails if its rollout has stopped. */
+    awaitRoom(turn: Turn): Promise<void> {
+        return this.inTurn(turn, () => Promise.resolve());
+    }
+
+    /** Resolves when `removal` has completed. The turn lasts until the successor's create ends. */
+    remove(turn: Turn, removal: () => Promise<void>): Promise<void> {
         return new Promise((removed, failed: (error: unknown) => void) => {
-            const holdTurn = async (): Promise<void> => {
-                await Promise.all(this.resumed.get(group) ?? []);
-                const missing = this.missing.get(group);
-                if (missing !== undefined) throw stopped(node, `${missing} has not joined`);
-                // After a failure the engine starts no further step, so the successor would never be created.
-                if (this.failures > failuresBefore) throw stopped(node, "another operation of this run has failed");
+            const replace = async (): Promise<void> => {
                 await this.watching(removal);
-                const successor = this.successorOf(node);
+                this.removed.add(turn.owner);
+                const successor = this.successorOf(turn);
                 removed();
-                await this.outcomeOf(node, successor);
+                await this.outcomeOf(turn, successor);
             };
-            this.queues.run(group, limit, waiting, holdTurn).catch(failed);
+            this.inTurn(turn, replace).catch(failed);
         });
+    }
+
+    /** True if this run has removed the resource's previous node. */
+    hasRemoved(owner: string): boolean {
+        return this.removed.has(owner);
     }
 
     /** Runs a create, or the update of a node that has not joined. */
@@ -69,10 +96,36 @@ export class ReplacementTurns {
         }
     }
 
+    private async inTurn(turn: Turn, action: () => Promise<void>): Promise<void> {
+        const { limit, log } = turn;
+        const group = groupOf(turn);
+        const failuresBefore = this.failures;
+        const admitted = async (): Promise<void> => {
+            if (!(await this.allChecksPass())) throw stopped(turn, "the successor of another node could not join");
+            if (limit === undefined) return action();
+            await Promise.all(this.resumed.get(group) ?? []);
+            const missing = this.missing.get(group);
+            if (missing !== undefined) throw stopped(turn, `${missing} has not joined`);
+            if (this.failures > failuresBefore) throw stopped(turn, "another operation of this run has failed");
+            return action();
+        };
+        const waiting = (): void => log.line("waiting for other nodes to be replaced");
+        return limit === undefined ? admitted() : this.queues.run(group, limit, waiting, admitted);
+    }
+
+    private async allChecksPass(): Promise<boolean> {
+        for (let seen = -1; seen !== this.checks.size; await sleep(this.timing.quiet)) {
+            seen = this.checks.size;
+            const results = await Promise.allSettled(this.checks.values());
+            if (results.some(({ status }) => status === "rejected")) return false;
+        }
+        return true;
+    }
+
     private successorOf({ owner }: Replaced): Promise<unknown> {
         return new Promise((started, abandoned) => {
             // Has no effect once the create has started.
-            setTimeout(abandoned, this.startLimit).unref();
+            setTimeout(abandoned, this.timing.start).unref();
             this.awaited.set(owner, started);
         });
     }

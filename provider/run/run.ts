@@ -35,8 +35,6 @@ export class Run {
     readonly program = new Program();
     readonly declarations = new Declarations();
     readonly turns = new ReplacementTurns();
-    /** Owners of the resources whose previous node this run has removed. */
-    readonly removedFirst = new Set<string>();
     readonly dependents = new KnownDependents();
     /** By the owner of the node that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();

@@ -101,6 +101,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         declareIntent(this, {
             ...{ kind: "controller", name, places, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
+            isWholeCluster: namesNoOthers(args.cluster?.controllers, places),
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
         for (const place of places) {
@@ -142,6 +143,11 @@ type Controller = Place<ControllerInputs>;
 function requireBoolean(name: string, bootstrap: unknown): void {
     if (typeof bootstrap === "boolean") return;
     throw new ProgramError({ what: `\`bootstrap\` of ${JSON.stringify(name)} must be a plain true or false` });
+}
+
+function namesNoOthers(controllers: unknown, places: readonly Controller[]): boolean {
+    const isOwn = (controller: unknown): boolean => places.some(({ host }) => host === controller);
+    return controllers === undefined || (Array.isArray(controllers) && controllers.every(isOwn));
 }
 
 /** A successor that keeps the name or the private address is created after its predecessor is deleted. */

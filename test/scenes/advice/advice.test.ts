@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "mocha";
 import { TOPICS } from "../../../provider/model/topics";
@@ -11,7 +12,13 @@ describe("the advice of a refusal", () => {
     after(() => cases.close());
 
     it("is tested for every topic", () => {
-        const untested = TOPICS.filter((topic) => ![...CASES, ...BOOTSTRAP_CASES].some((one) => one.topic === topic));
+        // Advice that edits a whole program is followed through the real engine.
+        const edits = ["declared-cluster", "listed-hosts"].map((name) =>
+            readFileSync(join(__dirname, `../e2e/${name}.test.js`), "utf8"),
+        );
+        const untested = TOPICS.filter(
+            (topic) => ![...CASES, ...BOOTSTRAP_CASES].some((one) => one.topic === topic),
+        ).filter((topic) => !edits.some((text) => text.includes(`#${topic}`)));
         assert.deepEqual(untested, [], "add a case under test/scenes/advice");
     });
 

@@ -61,6 +61,26 @@ describe("a pool of workers", () => {
         });
     });
 
+    for (const [maxUnavailable, expected] of [
+        [undefined, [[], ["w-a"], ["w-b"], ["w-c"]]],
+        ["50%", [[], [], ["w-a"], ["w-b"]]],
+    ] as const) {
+        it(`replaces machines in place in as many chains as maxUnavailable (${maxUnavailable}) allows`, async () => {
+            const keys = ["a", "b", "c", "d"];
+            const pool = new MkeWorkerPool("w", {
+                ...{ cluster, hosts: keys, strategy: "in-place", ...defined({ maxUnavailable }) },
+                machine: (name, options) => ({ triggers: [new Instance(`vm-${name}`, options).id] }),
+            });
+            await known(pool.drift);
+            const machines = keys.map((key) => told.get(`vm-w-${key}`));
+            assert.deepEqual(
+                machines,
+                expected.map((waitsFor) => ({ waitsFor, deletedFirst: true })),
+            );
+            assert.deepEqual(told.get("w-d")?.waitsFor, ["vm-w-d", ...expected[3]]);
+        });
+    }
+
     it("may be empty", async () => {
         assert.deepEqual(await known(new MkeWorkerPool("w", { cluster, hosts: [] }).drift), []);
     });
