@@ -1,7 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../provider/basics/defined";
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredGroup } from "../provider/model/manifest";
+import type { DeclaredGroup, DeclaredHost } from "../provider/model/manifest";
 import { declareGroup, manifestFor } from "./manifest";
 import { lifecycleIn, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs } from "./args";
@@ -41,7 +41,12 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
     const { kind, name, places, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = ownerIn(`${name}-`, component);
     declareGroup({
-        ...{ prefix, kind, hosts: places.map(({ key, host }) => ({ key, ...plainHost(host) })), isComponent: true },
+        ...{
+            prefix,
+            kind,
+            hosts: places.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
+            isComponent: true,
+        },
         ...(isWholeCluster === true && { isWholeCluster }),
     });
     const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
@@ -82,6 +87,10 @@ function listed({ key, onUnreachable, opts = {} }: Place<Settings>, host: unknow
     return { key, ...plainHost(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
 }
 
+function declaredHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
+    return { key, ...plainHost(host), ...(replaceWith.length > 0 && { isReplacedWith: true }) };
+}
+
 function plainHost(host: unknown): Pick<ListedHost, "host"> {
     return typeof host === "string" ? { host } : {};
 }
@@ -102,7 +111,7 @@ export function intentProperties(
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
     });
     if (own === undefined)
-        declareGroup({ prefix: ownerIn(name, opts.parent), kind, hosts: [{ key: "", ...plainHost(host) }] });
+        declareGroup({ prefix: ownerIn(name, opts.parent), kind, hosts: [declaredHost("", host, opts)] });
     const intent = {
         ...own?.intent,
         ...(own?.first.name === name && own.first.intent),

@@ -1,6 +1,5 @@
 import { type Bag, holdsUnknown } from "./bag";
 import type { NodeKind } from "./inputs";
-import type { ListedHost } from "./intent";
 
 /**
  * A component or a single node, as the program declares it. The engine shows a provider one resource at a time and previews no deletes,
@@ -10,11 +9,18 @@ export interface DeclaredGroup {
     /** A node's owner is this prefix followed by its key. A single node has the key "". */
     readonly prefix: string;
     readonly kind: NodeKind;
-    /** Only addresses that the program gives as plain strings are included. */
-    readonly hosts: readonly Pick<ListedHost, "key" | "host">[];
+    readonly hosts: readonly DeclaredHost[];
     readonly isComponent?: true;
     /** A control plane that names no controllers besides its own hosts. */
     readonly isWholeCluster?: true;
+}
+
+export interface DeclaredHost {
+    readonly key: string;
+    /** Only if the program gives the address as a plain string. */
+    readonly host?: string | undefined;
+    /** It has the option `replaceWith`, so the engine may delete it without a `check` or a `diff`. */
+    readonly isReplacedWith?: true;
 }
 
 /** The input that stores the manifest for the next preview. Pulumi hides names with this prefix, and `diff` ignores it. */

@@ -12,6 +12,7 @@ interface Entry extends Mutable<DeclaredNode> {
     /** The token of the node that this resource had in the state when the run began. */
     storedToken?: string;
     hasBegunCreate?: true;
+    isReplacedWith?: true | undefined;
 }
 
 /** A node whose delete is the first half of its own replacement. */
@@ -90,6 +91,7 @@ export class Declarations {
         if (this.cascaded.has(node.token)) return { successor: undefined };
         const entry = this.entryOf(node);
         if (entry === undefined || entry.hasBegunCreate === true) return undefined;
+        if (entry.inputs === undefined && entry.isReplacedWith !== true) return undefined;
         return (entry.storedToken ?? node.token) === node.token ? { successor: entry.inputs } : undefined;
     }
 
@@ -117,9 +119,10 @@ export class Declarations {
         for (const group of parseManifest(text)) {
             const { kind, prefix, hosts, isComponent } = group;
             this.groupsByKey.set(keyOf(kind, prefix), group);
-            for (const { key, host } of hosts) {
+            for (const { key, host, isReplacedWith } of hosts) {
                 const entry = this.entryFor(kind, prefix + key);
                 entry.host ??= host;
+                entry.isReplacedWith = isReplacedWith;
                 entry.component ??= isComponent && prefix;
             }
         }

@@ -1,10 +1,11 @@
 /** A control plane without hosts has no node through which the provider could tell its `up` from a `destroy` (safety.md 29). */
 import type * as pulumi from "@pulumi/pulumi";
-import { MkeError } from "../../provider/basics/errors";
+import { messageOf, RefusedError } from "../../provider/basics/errors";
 import { END_DELIBERATELY } from "../../provider/decide/plans/run-guards";
 import type { ClusterArgs } from "../connection-args";
 import { ownerIn } from "../owner";
-import { ProgramError, showPlainly } from "../program-error";
+import { ProgramError } from "../program-error";
+import { refuseUpdate } from "../refusal";
 import { sdk } from "../program-sdk";
 
 const load = () =>
@@ -19,7 +20,7 @@ export function requireNamedControllers(name: string, controllers: unknown): voi
     });
 }
 
-/** Resolves once the cluster has confirmed that enough controllers stay. A preview and a test with mocks ask nothing. */
+/** Fails the run unless the cluster confirms that enough controllers stay. A preview and a test with mocks ask nothing. */
 export function confirmOtherControllers(
     component: pulumi.Resource,
     name: string,
@@ -31,7 +32,12 @@ export function confirmOtherControllers(
         try {
             await load().requireOtherControllers({ name, prefix: ownerIn(`${name}-`, component), ...known });
         } catch (error) {
-            throw error instanceof MkeError ? showPlainly(error) : error;
+            const why = `\`hosts\` is empty, and the cluster has not confirmed that enough controllers stay: ${messageOf(error)}`;
+            refuseUpdate(
+                name,
+                error instanceof RefusedError && error.topic === "still-declared" ? error.message : why,
+                component,
+            );
         }
     });
     return sdk.unsecret(confirmed);

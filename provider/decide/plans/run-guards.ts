@@ -38,9 +38,19 @@ export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: Remo
     const serves = isServing(run.node, cluster);
     const isAffected = host === undefined ? serves : !isOtherMachine(host, defined({ machineId: run.node.machineId }));
     return (
+        refuseUnregistered(run) ??
         (isAffected ? refuseListedHost(run) : undefined) ??
         (serves ? refuseWithoutSuccessor(run) : undefined) ??
         (isLast ? refuseEndOfCluster(run) : undefined)
+    );
+}
+
+/** If an input of a resource is a rejected promise, an inline Automation API program goes on, and the engine deletes the resource. */
+function refuseUnregistered({ successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
+    if (isDeletedFirst || successor?.progress !== "declared") return undefined;
+    return guard(
+        "the program still declares this resource, but failed before it could register it",
+        "Fix the program's error, then run `pulumi up` again.",
     );
 }
 

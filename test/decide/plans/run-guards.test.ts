@@ -111,6 +111,13 @@ describe("the guards that judge a delete by its run", () => {
             PASSES,
         ],
         ["a worker whose successor has not joined", "worker", { successor: declared() }, {}, STAYS],
+        [
+            "a declared worker that was never registered",
+            "worker",
+            { successor: declared({ progress: "declared" }) },
+            {},
+            /could register/,
+        ],
         ["a worker whose successor has joined", "worker", { successor: declared({ progress: "joined" }) }, {}, PASSES],
         [
             "a NotReady worker whose successor has not joined",

@@ -69,6 +69,8 @@ describeEngine(
                 /would leave 1 controller/,
             );
             assert.deepEqual(sim.memberNames(), THREE);
+            await engine.up(empty(["c3"]));
+            assert.deepEqual(sim.memberNames(), ["c3"]);
         });
 
         it("keeps an explicit minControllers while every controller is reinstalled, and ignores it in destroy @long", async () => {

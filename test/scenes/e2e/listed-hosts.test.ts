@@ -60,6 +60,24 @@ describeEngine("a slip in a worker pool", (start) => {
         assert.deepEqual(nodeNames(scene), ["c1", "main"]);
     });
 
+    it("keeps a worker whose input is a rejected promise, which lets the engine start its deletes @long", async () => {
+        const scene = await start(["w1"], BALANCED);
+        const edit = { controllers: ["c1"], workers: ["w1"] };
+        await adopt(scene, edit);
+        const up = () =>
+            scene.engine.up(() =>
+                programOf(scene, { ...edit, pool: { labels: Promise.reject(new Error("lookup failed")) } })(),
+            );
+        // The SDK reports the rejection; mocha would take it for this test's.
+        const listeners = process.listeners("unhandledRejection");
+        process.removeAllListeners("unhandledRejection");
+        const said = await refusalOf(scene, up).finally(() =>
+            listeners.forEach((one) => process.on("unhandledRejection", one)),
+        );
+        assert.match(said, /failed before it could register it/);
+        assert.deepEqual(nodeNames(scene), ["c1", "w1"]);
+    });
+
     it("resets no worker whose successor could not join @long", async () => {
         const scene = await start(["w1", "w2"], BALANCED);
         const edit = { controllers: ["c1"], workers: ["w1", "w2"] };
