@@ -43,6 +43,12 @@ describe("the current intent in a delete", () => {
         assert.equal(permissionOf(await runWith({ onUnreachable: "fail" }), "c", { onUnreachable: PERMITTED }), "fail");
     });
 
+    it("rejects a limit that only the intent carries, if it is not a number", async () => {
+        const child = { owner: `${POOL}a`, host: "10.0.0.1", cluster, intent: { minControllers: "3" } };
+        const { failures } = await nodeProvider("controller", new Run()).check({}, child);
+        assert.deepEqual(failures, [{ property: "cluster.minControllers", reason: "must be a number, got a string" }]);
+    });
+
     it("comes from the environment for exactly the named hosts", () => {
         process.env[REMOVE_UNREACHABLE] = "10.0.1.30, W1.example.com";
         try {
