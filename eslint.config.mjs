@@ -33,6 +33,7 @@ export default tseslint.config(
         // The only places that load by name when called: what is loaded decides how fast a preview is, and whose SDK it is.
         files: [
             ...["sdk/stub.ts", "sdk/program-sdk.ts", "sdk/functions.ts", "sdk/hosts-file.ts"],
+            "sdk/components/empty-control-plane.ts",
             ...["provider/node-provider.ts", "provider/bootstrap-provider.ts", "provider/inputs/check.ts"],
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },

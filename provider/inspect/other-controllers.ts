@@ -1,7 +1,7 @@
 import { RefusedError } from "../basics/errors";
 import { counted } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
-import { END_DELIBERATELY } from "../decide/plans/run-guards";
+import { END_DELIBERATELY } from "../model/refusals";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import { clusterInputs } from "../inputs/functions";
 import { memberIdToHex } from "../model/cluster";

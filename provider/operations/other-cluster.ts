@@ -3,11 +3,10 @@ import { Deadline } from "../basics/deadline";
 import { MkeError } from "../basics/errors";
 import { silentLog } from "../basics/log";
 import { connectCluster } from "../cluster/helper";
-import { refuseOtherCluster } from "../decide/plans/other-cluster";
 import { shareAddress } from "../model/addresses";
 import type { NodeInputs } from "../model/inputs";
+import { otherClusterError } from "../model/refusals";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
-import { refusedBy } from "./refused";
 import { glanceSeconds } from "./session";
 
 /**
@@ -18,7 +17,7 @@ export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs):
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
     if (olds.clusterId === undefined || shareAddress(hostsOf(inputs), hostsOf(inputsOf(olds)))) return;
     const listed = await clusterBehind(inputs);
-    if (listed !== undefined && listed !== olds.clusterId) throw refusedBy(refuseOtherCluster(olds, listed), olds.host);
+    if (listed !== undefined && listed !== olds.clusterId) throw otherClusterError(olds, listed);
 }
 
 /** Undefined if no listed controller can be asked; the update then reports that, or stores its inputs. */

@@ -1,6 +1,5 @@
 /** What a change does to a node, in words, from inputs and state alone. */
 import { counted } from "../basics/text";
-import { majority } from "../decide/plans/quorum";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
@@ -97,5 +96,5 @@ export function changeOfVoters(before: number, after: number): string {
 
 /** How many voters may fail without losing quorum. */
 export function tolerance(voters: number): number {
-    return Math.max(voters - majority(voters), 0);
+    return Math.max(Math.floor((voters - 1) / 2), 0);
 }

@@ -1,11 +1,10 @@
 /** Refusals that inputs and state prove, so that the preview fails instead of the update. */
+import { RefusedError } from "../basics/errors";
 import { counted } from "../basics/text";
-import { refuseOtherCluster } from "../decide/plans/other-cluster";
-import { type Refusal, refuse } from "../decide/plans/refusal";
-import { END_DELIBERATELY } from "../decide/plans/run-guards";
 import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { DeclaredNode } from "../model/manifest";
+import { END_DELIBERATELY, otherClusterError } from "../model/refusals";
 import type { NodeOutputs } from "../state/outputs";
 import { tolerance } from "./effects";
 
@@ -25,28 +24,30 @@ export interface DeleteFirst {
     readonly isComponent: boolean;
 }
 
-export function refuseDeleteFirst(replacement: DeleteFirst): Refusal | undefined {
+export function refuseDeleteFirst(replacement: DeleteFirst): RefusedError | undefined {
     const { old, news, voters } = replacement;
     if (news["adopt"] === "required" && shareAddress([old.host], [String(news["host"])])) {
         const what = 'the replacement erases the host, which then could not join, because adopt is "required"';
-        return planning(what, 'Revert the change, or set `adopt: "unmarked"`.');
+        return notReplaced(old, what, 'Revert the change, or set `adopt: "unmarked"`.');
     }
     if (old.role === "worker" || old.status === "joining" || voters === undefined) return undefined;
     if (voters > 1) return refuseBelowMinimum(replacement, voters);
-    return planning(
+    return notReplaced(
+        old,
         `changing ${replacement.replaces.join(", ")} erases the only controller before its successor joins, which would destroy the cluster`,
         `Revert the change, or add another controller in a separate \`pulumi up\` first. ${UNLISTED} ${END_DELIBERATELY}`,
     );
 }
 
 /** The limit does not hold back an unhealthy controller, and `triggers` or `host` may change because a machine has died. */
-function refuseBelowMinimum(replacement: DeleteFirst, voters: number): Refusal | undefined {
+function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedError | undefined {
     const { old, replaces, minControllers, replacedSoFar, isComponent } = replacement;
     if (voters - 1 >= minControllers) return undefined;
     const keepsMachine = !replaces.includes("triggers") && !replaces.includes("host");
     const isHealthy = replacedSoFar > tolerance(voters) || (keepsMachine && old.status === "ready");
     if (!isHealthy) return undefined;
-    return planning(
+    return notReplaced(
+        old,
         `changing ${replaces.join(", ")} removes the controller before its successor joins: ${tooFew(voters - 1, minControllers)}`,
         `${wayOut(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
     );
@@ -65,16 +66,14 @@ function wayOut(voters: number, isComponent: boolean): string {
 }
 
 /** A control plane that goes from `before` to `after` hosts. With quorum, more departures than etcd tolerates include a healthy one. */
-export function refuseShrinking(before: number, after: number, minControllers: number): Refusal | undefined {
+export function refuseShrinking(before: number, after: number, minControllers: number): RefusedError | undefined {
     if (after >= minControllers || before - after <= tolerance(before)) return undefined;
-    return {
-        ...planning(
-            `\`hosts\` shrinks from ${before} to ${after}: ${tooFew(after, minControllers)}`,
-            `Put the hosts back, or lower \`cluster.minControllers\`. ${UNLISTED}`,
-        ),
+    return new RefusedError({
         stage: "planning the removal",
+        what: `\`hosts\` shrinks from ${before} to ${after}: ${tooFew(after, minControllers)}`,
+        advice: `No controller was removed. Put the hosts back, or lower \`cluster.minControllers\`. ${UNLISTED}`,
         topic: "quorum",
-    };
+    });
 }
 
 export function tooFew(left: number, minControllers: number): string {
@@ -87,18 +86,25 @@ export function refuseMove(
     news: Bag,
     listed: readonly string[],
     declared: () => readonly DeclaredNode[],
-): Refusal | undefined {
+): RefusedError | undefined {
     const { id } = bagOf(news["cluster"]);
     if (old.clusterId === undefined) return undefined;
     if (typeof id === "string" && !holdsUnknown(id))
-        return id === old.clusterId ? undefined : refuseOtherCluster(old, id);
+        return id === old.clusterId ? undefined : otherClusterError(old, id);
     const joined = declared().filter(({ kind, progress }) => kind === "controller" && progress === "joined");
     const clusters = listed.map((host) => joined.find((one) => shareAddress([one.host ?? ""], [host]))?.clusterId);
     const [other] = clusters;
     const isOther = other !== undefined && other !== old.clusterId && clusters.every((one) => one === other);
-    return isOther ? refuseOtherCluster(old, other) : undefined;
+    return isOther ? otherClusterError(old, other) : undefined;
 }
 
-function planning(what: string, advice: string): Refusal {
-    return { ...refuse(what, [], "replacement-refused"), stage: "planning the replacement", advice };
+function notReplaced({ host }: NodeOutputs, what: string, advice: string): RefusedError {
+    const stage = "planning the replacement";
+    return new RefusedError({
+        stage,
+        host,
+        what,
+        advice: `The node was not changed. ${advice}`,
+        topic: "replacement-refused",
+    });
 }

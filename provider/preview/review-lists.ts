@@ -5,7 +5,6 @@ import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
 import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/manifest";
 import { partsOf } from "../model/owner";
-import { refusedBy } from "../operations/refused";
 import type { Run } from "../run/run";
 import { resourceName } from "../state/outputs";
 import { compareGroups, formerOwners, type GroupChange, separateControllers } from "./departures";
@@ -43,11 +42,7 @@ export class ListReview {
             const seenBy = now?.isComponent === true && now.hosts.length > 0 ? this.members.get(now.prefix) : inputs;
             if (seenBy === undefined) return [];
             this.pending.delete(change);
-            requireMinimum(
-                change,
-                program.componentOf(textOf(seenBy["owner"]))?.minControllers,
-                textOf(seenBy["host"]),
-            );
+            requireMinimum(change, program.componentOf(textOf(seenBy["owner"]))?.minControllers);
             return departures.map((one) => ({ action: "delete", kind: before.kind, ...one, seenBy }) as const);
         });
     }
@@ -142,10 +137,10 @@ export class ListReview {
     }
 }
 
-function requireMinimum({ before, now }: GroupChange, minControllers: number | undefined, host: string): void {
+function requireMinimum({ before, now }: GroupChange, minControllers: number | undefined): void {
     if (now?.isWholeCluster !== true || minControllers === undefined) return;
     const refusal = refuseShrinking(before.hosts.length, now.hosts.length, minControllers);
-    if (refusal !== undefined) throw refusedBy(refusal, host);
+    if (refusal !== undefined) throw refusal;
     if (now.hosts.length < minControllers)
         logOf(now).line(
             `warning: only an unhealthy controller can leave: ${tooFew(now.hosts.length, minControllers)}`,

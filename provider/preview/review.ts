@@ -5,7 +5,6 @@ import { type Log, prefixedLog } from "../basics/log";
 import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
-import { refusedBy } from "../operations/refused";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
@@ -89,7 +88,7 @@ class Review {
         const refusal = changed.includes("cluster")
             ? refuseMove(old, news, listedIn(news), () => declarations.nodes())
             : undefined;
-        if (refusal !== undefined) throw refusedBy(refusal, old.host);
+        if (refusal !== undefined) throw refusal;
         const ignored = ignoredVersion(old, news);
         if (ignored !== undefined) logOf(news).line(`warning: ${ignored}`, "quiet");
         const mayUpgrade =
@@ -109,7 +108,7 @@ class Review {
         if (deletesFirst && isCertain) {
             const replacement = this.deleteFirstOf(old, news, result);
             const refusal = refuseDeleteFirst(replacement);
-            if (refusal !== undefined) throw refusedBy(refusal, old.host);
+            if (refusal !== undefined) throw refusal;
             const note = old.status === "ready" ? limitNote(replacement) : undefined;
             if (note !== undefined) logOf(news).line(note, "quiet");
         }

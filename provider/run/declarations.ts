@@ -1,4 +1,4 @@
-import { type Bag, bagOf, holdsUnknown } from "../model/bag";
+import { type Bag, holdsUnknown, isBag } from "../model/bag";
 import { kindOf, type NodeKind } from "../model/inputs";
 import { lifecycleIn } from "../model/intent";
 import { type DeclaredGroup, type DeclaredNode, ownersOf, parseManifest } from "../model/manifest";
@@ -31,9 +31,11 @@ export class Declarations {
     private readonly cascaded = new Set<unknown>();
 
     checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): void {
-        this.readManifest(bagOf(given["intent"])["manifest"]);
+        const { intent } = given;
         const { owner, host } = inputs;
-        if (typeof owner !== "string") return;
+        // Only a running program sends an intent.
+        if (!isBag(intent) || typeof owner !== "string") return;
+        this.readManifest(intent["manifest"]);
         const entry = this.entryFor(kind, owner);
         if (entry.progress === "declared") entry.progress = "pending";
         entry.inputs = inputs;

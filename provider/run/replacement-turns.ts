@@ -114,10 +114,11 @@ export class ReplacementTurns {
     }
 
     private async allChecksPass(): Promise<boolean> {
-        for (let seen = -1; seen !== this.checks.size; await sleep(this.timing.quiet)) {
+        for (let seen = -1; seen !== this.checks.size;) {
             seen = this.checks.size;
             const results = await Promise.allSettled(this.checks.values());
             if (results.some(({ status }) => status === "rejected")) return false;
+            await sleep(this.timing.quiet);
         }
         return true;
     }

@@ -1,7 +1,7 @@
 /** A control plane without hosts has no node through which the provider could tell its `up` from a `destroy` (safety.md 29). */
 import type * as pulumi from "@pulumi/pulumi";
 import { messageOf, RefusedError } from "../../provider/basics/errors";
-import { END_DELIBERATELY } from "../../provider/decide/plans/run-guards";
+import { END_DELIBERATELY } from "../../provider/model/refusals";
 import type { ClusterArgs } from "../connection-args";
 import { ownerIn } from "../owner";
 import { ProgramError } from "../program-error";

@@ -10,6 +10,7 @@ import { kindOf, type Role } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode } from "../../model/manifest";
 import { partsOf, urnOf } from "../../model/owner";
+import { END_DELIBERATELY } from "../../model/refusals";
 import { type Refusal, refuse } from "./refusal";
 
 /** A stored node that the engine deletes, and the current program. */
@@ -23,9 +24,6 @@ export interface DeleteInRun {
     /** The declared component that the node belonged to. */
     readonly component: string | undefined;
 }
-
-export const END_DELIBERATELY =
-    "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */

@@ -1,0 +1,28 @@
+/** Refusals that both the preview and the operations give. A preview loads none of the operations' code. */
+import { RefusedError } from "../basics/errors";
+import type { Role } from "./inputs";
+
+export const END_DELIBERATELY =
+    "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
+
+/** For an update whose `cluster` input leads to the cluster `listed`. */
+export function otherClusterError(
+    {
+        host,
+        role,
+        clusterId = "",
+    }: { readonly host: string; readonly role: Role; readonly clusterId?: string | undefined },
+    listed: string,
+): RefusedError {
+    const move =
+        role === "worker"
+            ? "change `triggers` in the same edit, which drains and erases the host and then joins it there"
+            : "delete it from the program, run `pulumi up`, then declare it in that cluster";
+    return new RefusedError({
+        stage: "planning the update",
+        host,
+        what: `\`cluster\` now names the cluster ${listed}, but the node belongs to ${clusterId}, and an update cannot move it`,
+        advice: `The node was not changed. Revert \`cluster\`. To move the node, ${move}.`,
+        topic: "other-cluster",
+    });
+}
