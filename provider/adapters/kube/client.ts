@@ -9,15 +9,26 @@ import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
 import { evictionIn } from "./eviction";
 import { Fields } from "./fields";
-import type { Annotations, EtcdMemberPatch, Eviction, Kube, LeaseObject, NewLease, PodObject } from "./index";
+import type {
+    Annotations,
+    DisruptionBudget,
+    EtcdMemberPatch,
+    Eviction,
+    Kube,
+    LeaseObject,
+    NewLease,
+    PodObject,
+} from "./index";
 import { MkeClient } from "./mke";
 import { nodeConfigInForce, ownServer, type Server } from "./own-server";
 import { leaseJson, microTime, parseControlNode, parseEtcdMember, parseLease, parseNode, parsePod } from "./parse";
+import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
 import { KubeTransport } from "./transport";
 
 const NODES = "/api/v1/nodes";
 const PODS = "/api/v1/pods";
+const BUDGETS = "/apis/policy/v1/poddisruptionbudgets";
 const KUBE_SYSTEM = { name: "kube-system" };
 const KUBE_SYSTEM_PATH = `/api/v1/namespaces/${KUBE_SYSTEM.name}`;
 const ETCD_MEMBERS: CustomKind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
@@ -172,6 +183,10 @@ class KubeClient implements Kube {
             if (eviction === undefined) throw error;
             return eviction;
         }
+    }
+
+    async disruptionBudgets(): Promise<readonly DisruptionBudget[]> {
+        return this.calls.listAt(BUDGETS, parseBudget);
     }
 
     async dynamicConfig(): Promise<unknown> {

@@ -33,6 +33,8 @@ export interface Kube {
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
     /** By the policy API. */
     evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction>;
+    /** Of all namespaces. */
+    disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
@@ -70,6 +72,38 @@ export interface KubeStorage {
     attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]>;
     /** Name of the PersistentVolume bound to a claim; undefined if the claim is missing or unbound. */
     volumeOfClaim(namespace: string, claim: string): Promise<string | undefined>;
+    volume(name: string): Promise<PersistentVolume | undefined>;
+}
+
+export interface PersistentVolume {
+    readonly name: string;
+    /** Its source is `local` or `hostPath`. */
+    readonly isHostPath: boolean;
+    /** Required node affinity: a Node must meet all requirements of one term. */
+    readonly nodeTerms: readonly (readonly Requirement[])[];
+}
+
+/** One expression of a label selector or a node selector. */
+export interface Requirement {
+    readonly key: string;
+    readonly operator: string;
+    readonly values: readonly string[];
+}
+
+export interface DisruptionBudget {
+    readonly namespace: string;
+    readonly name: string;
+    /** An empty list selects every pod of the namespace; undefined selects none. */
+    readonly selector: readonly Requirement[] | undefined;
+    /** undefined until the disruption controller has processed the current spec. */
+    readonly status: BudgetStatus | undefined;
+}
+
+export interface BudgetStatus {
+    readonly disruptionsAllowed: number;
+    readonly currentHealthy: number;
+    readonly desiredHealthy: number;
+    readonly expectedPods: number;
 }
 
 export interface VolumeAttachment {
@@ -123,6 +157,9 @@ export interface PodObject {
     readonly toleratesCordon?: true;
     /** Names of its PersistentVolumeClaims; absent if there are none. */
     readonly claims?: readonly string[];
+    /** Absent if it has none. */
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly ready?: true;
     /** Static pods, mirrored by the kubelet (annotation `kubernetes.io/config.mirror`). */
     readonly mirror: boolean;
     readonly deleting: boolean;

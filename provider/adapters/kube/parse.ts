@@ -85,6 +85,7 @@ export const parsePod: Parser<PodObject> = (json) => {
     const pod = Fields.of(json);
     const metadata = pod.inner("metadata");
     const owner = metadata.list("ownerReferences").find((one) => one.flag("controller") === true);
+    const labels = metadata.map("labels");
     return {
         ...identityOf(metadata),
         namespace: metadata.needed("namespace"),
@@ -95,6 +96,8 @@ export const parsePod: Parser<PodObject> = (json) => {
         finalizers: metadata.texts("finalizers"),
         ...defined({ ownerUid: owner?.text("uid"), claims: nonEmpty(claimsOf(pod)) }),
         ...(pod.inner("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
+        ...(Object.keys(labels).length > 0 && { labels }),
+        ...(conditionOf(pod.inner("status"), "Ready")?.text("status") === "True" && { ready: true }),
     };
 };
 

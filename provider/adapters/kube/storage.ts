@@ -1,6 +1,7 @@
+import { requirementsOf } from "./budgets";
 import type { Calls, CustomKind } from "./calls";
 import { Fields } from "./fields";
-import type { KubeStorage, VolumeAttachment } from "./index";
+import type { KubeStorage, PersistentVolume, VolumeAttachment } from "./index";
 
 const ATTACHMENTS: CustomKind = { group: "storage.k8s.io", version: "v1", plural: "volumeattachments" };
 
@@ -19,6 +20,21 @@ export class StorageClient implements KubeStorage {
         );
         return claim?.spec?.volumeName;
     }
+
+    volume(name: string): Promise<PersistentVolume | undefined> {
+        const path = `/api/v1/persistentvolumes/${encodeURIComponent(name)}`;
+        return this.calls.find(async ({ get }) => parseVolume(JSON.parse(await get(path))));
+    }
+}
+
+function parseVolume(json: unknown): PersistentVolume {
+    const volume = Fields.of(json);
+    const spec = volume.inner("spec");
+    return {
+        name: volume.inner("metadata").needed("name"),
+        isHostPath: spec.has("local") || spec.has("hostPath"),
+        nodeTerms: spec.inner("nodeAffinity").inner("required").list("nodeSelectorTerms").map(requirementsOf),
+    };
 }
 
 function parseAttachment(json: unknown): { readonly node: string; readonly attachment: VolumeAttachment } {

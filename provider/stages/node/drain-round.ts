@@ -103,7 +103,7 @@ export class Drain {
 }
 
 /** DaemonSets put their pods back at once, and mirror pods live in files on the host. What has ended goes in any case. */
-function mustGo({ mirror, ownerKind, phase }: PodObject): boolean {
+export function mustGo({ mirror, ownerKind, phase }: PodObject): boolean {
     const hasEnded = phase === "Succeeded" || phase === "Failed";
     return !mirror && (ownerKind !== "DaemonSet" || hasEnded);
 }

@@ -29,7 +29,7 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
     const c3 = node("c3", { volumesAttached: [DISK], ...change });
     const drain = { ...scene().operation.inputs.drain, onFailure };
     const world = scene({ inputs: { drain }, cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }) });
-    const storage: KubeStorage = {
+    const storage: Partial<KubeStorage> = {
         attachmentsOn: async () => attachments,
         volumeOfClaim: async (_namespace, claim) => `pv-${claim}`,
     };

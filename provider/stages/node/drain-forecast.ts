@@ -1,0 +1,72 @@
+/** What a drain would run into. It only reads: even a dry-run eviction would call admission webhooks. */
+import type { DisruptionBudget, Kube, PersistentVolume, PodObject, Requirement } from "../../adapters/kube";
+import { shortList } from "../../basics/text";
+import { mustGo } from "./drain-round";
+
+export interface BudgetHold {
+    /** Names the budget, the reason and its pods on the Node. */
+    readonly what: string;
+    /** Waiting does not help: the budget allows no eviction even if all its pods are healthy. */
+    readonly isPermanent: boolean;
+}
+
+export interface DrainForecast {
+    readonly holds: readonly BudgetHold[];
+    /** Pods that cannot run on another Node, each with its volume. */
+    readonly localVolumes: readonly string[];
+}
+
+export async function forecastDrain(kube: Kube, nodeName: string): Promise<DrainForecast> {
+    const pods = (await kube.podsOn(nodeName)).filter((pod) => mustGo(pod) && !pod.deleting);
+    if (pods.length === 0) return { holds: [], localVolumes: [] };
+    const claims = pods.flatMap((pod) => (pod.claims ?? []).map((claim) => ({ pod, claim })));
+    const local = claims.map(async ({ pod, claim }) => {
+        const name = await kube.storage.volumeOfClaim(pod.namespace, claim);
+        const volume = name === undefined ? undefined : await kube.storage.volume(name);
+        return volume !== undefined && isLocalTo(nodeName, volume) ? [`${nameOf(pod)} (${volume.name})`] : [];
+    });
+    const [budgets, localVolumes] = await Promise.all([kube.disruptionBudgets(), Promise.all(local)]);
+    return { holds: budgetHolds(pods, budgets), localVolumes: localVolumes.flat() };
+}
+
+/** CSI drivers for local disks pin a volume with a label of their own, whose value is the Node's name. */
+export function isLocalTo(nodeName: string, { isHostPath, nodeTerms }: PersistentVolume): boolean {
+    const pins = ({ operator, values }: Requirement): boolean =>
+        operator === "In" && values.length === 1 && values[0] === nodeName;
+    return isHostPath || (nodeTerms.length > 0 && nodeTerms.every((term) => term.some(pins)));
+}
+
+/** Only Ready pods count: whether a budget protects the others depends on its policy and on their phase. */
+export function budgetHolds(pods: readonly PodObject[], budgets: readonly DisruptionBudget[]): BudgetHold[] {
+    const ready = pods.filter((pod) => pod.ready === true);
+    const overlaps = ready.flatMap((pod) => {
+        const names = budgets.filter((budget) => selects(budget, pod)).map(({ name }) => name);
+        const what = `pod ${nameOf(pod)} cannot be evicted, because it has several disruption budgets (${shortList(names)})`;
+        return names.length > 1 ? [{ what, isPermanent: true }] : [];
+    });
+    const exhausted = budgets.flatMap((budget) => {
+        const { status } = budget;
+        const held = ready.filter((pod) => selects(budget, pod)).map(({ name }) => name);
+        if (held.length === 0 || status === undefined || status.disruptionsAllowed > 0) return [];
+        const { desiredHealthy, currentHealthy, expectedPods } = status;
+        const isPermanent = expectedPods > 0 && desiredHealthy >= expectedPods;
+        const why = isPermanent
+            ? `it requires all of its pods (${expectedPods})`
+            : `${currentHealthy} of ${expectedPods} pods are healthy, and it requires ${desiredHealthy}`;
+        return [{ what: `disruption budget ${nameOf(budget)} holds ${shortList(held)}: ${why}`, isPermanent }];
+    });
+    return [...overlaps, ...exhausted];
+}
+
+function selects({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {
+    const isMet = ({ key, operator, values }: Requirement): boolean => {
+        const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
+        const matches = value !== undefined && (operator.endsWith("In") ? values.includes(value) : true);
+        return operator === "NotIn" || operator === "DoesNotExist" ? !matches : matches;
+    };
+    return namespace === pod.namespace && selector?.every(isMet) === true;
+}
+
+function nameOf({ namespace, name }: { readonly namespace: string; readonly name: string }): string {
+    return `${namespace}/${name}`;
+}

@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import type { BudgetStatus, DisruptionBudget, PodObject, Requirement } from "../../../provider/adapters/kube";
+import { budgetHolds, isLocalTo } from "../../../provider/stages/node/drain-forecast";
+
+const STARTING: PodObject = {
+    ...{ namespace: "shop", name: "db-0", uid: "1", phase: "Running", ownerKind: "StatefulSet" },
+    ...{ mirror: false, deleting: false, finalizers: [], labels: { app: "db" } },
+};
+const POD: PodObject = { ...STARTING, ready: true };
+const STRICT: BudgetStatus = { disruptionsAllowed: 0, currentHealthy: 2, desiredHealthy: 2, expectedPods: 2 };
+const RELAXED: BudgetStatus = { ...STRICT, disruptionsAllowed: 1, desiredHealthy: 1 };
+
+const rule = (key: string, operator: string, ...values: string[]): Requirement => ({ key, operator, values });
+const budget = (change: Partial<DisruptionBudget> = {}): DisruptionBudget => ({
+    ...{ namespace: "shop", name: "db", selector: [rule("app", "In", "db")], status: STRICT },
+    ...change,
+});
+
+describe("the budgets that would hold a drain", () => {
+    const rows: readonly (readonly [string, DisruptionBudget[], boolean[]])[] = [
+        ["one that requires all its pods, permanently", [budget()], [true]],
+        ["one that waits for an unhealthy pod, for now", [budget({ status: { ...STRICT, expectedPods: 3 } })], [false]],
+        ["two that select one pod, permanently", [budget({ status: RELAXED }), budget({ status: RELAXED })], [true]],
+        ["not one that allows a disruption", [budget({ status: RELAXED })], []],
+        ["not one without a current status", [budget({ status: undefined })], []],
+        ["not one of another namespace", [budget({ namespace: "other" })], []],
+        ["not one without a selector", [budget({ selector: undefined })], []],
+        ["one with an empty selector", [budget({ selector: [] })], [true]],
+    ];
+    for (const [title, budgets, permanent] of rows) {
+        it(`include ${title}`, () => {
+            assert.deepEqual(budgetHolds([POD], budgets).map(({ isPermanent }) => isPermanent), permanent);
+        });
+    }
+
+    it("ignore a pod that is not Ready", () => {
+        assert.deepEqual(budgetHolds([STARTING], [budget()]), []);
+    });
+
+    for (const [requirement, selects] of [
+        [rule("app", "In", "web"), false],
+        [rule("app", "NotIn", "web"), true],
+        [rule("app", "NotIn", "db"), false],
+        [rule("tier", "NotIn", "db"), true],
+        [rule("app", "Exists"), true],
+        [rule("constructor", "Exists"), false],
+        [rule("app", "DoesNotExist"), false],
+        [rule("tier", "DoesNotExist"), true],
+    ] as const) {
+        it(`${selects ? "select" : "do not select"} app=db with ${JSON.stringify(requirement)}`, () => {
+            assert.equal(budgetHolds([POD], [budget({ selector: [requirement] })]).length, Number(selects));
+        });
+    }
+});
+
+describe("a persistent volume", () => {
+    const own = rule("topology.topolvm.io/node", "In", "w1");
+    for (const [title, isHostPath, nodeTerms, isLocal] of [
+        ["a host path", true, [], true],
+        ["affinity to the Node", false, [[own]], true],
+        ["no affinity", false, [], false],
+        ["affinity to a zone", false, [[rule("topology.kubernetes.io/zone", "In", "a")]], false],
+        ["affinity to several Nodes", false, [[rule("kubernetes.io/hostname", "In", "w1", "w2")]], false],
+        ["a second term", false, [[own], [rule("kubernetes.io/hostname", "In", "w2")]], false],
+    ] as const) {
+        it(`with ${title} is ${isLocal ? "local" : "not local"}`, () => {
+            assert.equal(isLocalTo("w1", { name: "pv", isHostPath, nodeTerms }), isLocal);
+        });
+    }
+});
