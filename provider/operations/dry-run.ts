@@ -7,10 +7,11 @@ import type { Repair } from "../decide/plans/repair";
 import { asAdopted } from "../decide/state/as-adopted";
 import { markerOf, whichCluster } from "../decide/state/identity";
 import { hasK0sData, unitOf } from "../decide/state/scenario";
+import type { ClusterFacts } from "../model/cluster";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import { newProgress } from "../stages/operation";
-import type { FoundOutputs } from "../state/outputs";
+import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { observe } from "./attempt";
 import {
     type AddOnHost,
@@ -53,8 +54,27 @@ interface Known {
 const NEW_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
+/** Adapts a dry run to an operation that is one of several in a run. */
+export interface DryRunOptions<T> {
+    /** The stored outputs of an update; without them, the inputs count as unchanged. */
+    readonly olds?: NodeOutputs;
+    /** The cluster as the operation will find it; default: as it is now. */
+    readonly project?: (session: Session, situation: Situation) => ClusterFacts;
+    /** Runs while the session is open. */
+    readonly use: (result: DryRun, session: Session) => T | Promise<T>;
+}
+
 /** One look at a host and its cluster, as patient as a refresh, and the decisions on it. `state`: of the resource, where there is one. */
 export function dryRun(run: Run, inputs: NodeInputs, state: FoundOutputs | undefined): Promise<DryRun> {
+    return withDryRun(run, inputs, state, { use: (result) => result });
+}
+
+export function withDryRun<T>(
+    run: Run,
+    inputs: NodeInputs,
+    state: FoundOutputs | undefined,
+    { olds, project, use }: DryRunOptions<T>,
+): Promise<T> {
     const remembered = state ?? { ...defined({ nodeName: inputs.nodeName }), joins: true as const };
     const node: Node = { inputs, run, state: state ?? {}, progress: newProgress() };
     return observe(node, async (session) => {
@@ -62,18 +82,20 @@ export function dryRun(run: Run, inputs: NodeInputs, state: FoundOutputs | undef
             session,
             () => glance(session, remembered),
             (situation) => {
-                const result = decisionsOn(session, situation, state);
+                const result = decisionsOn(session, situation, state, olds);
                 return { ...result, lookAgain: (result.known?.update ?? result.create).lookAgain };
             },
         );
         if ("again" in seen) return seen;
         const deadline = Deadline.afterSeconds(RESOLVE_SECONDS);
-        const cluster = await withResolvedServers(session, seen.situation.cluster, deadline);
+        const current = await withResolvedServers(session, seen.situation.cluster, deadline);
+        const cluster = project?.(session, { ...seen.situation, cluster: current }) ?? current;
         const { mke } = session.cluster.kube;
         const [plans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const { nodeName } = seen.situation;
-        const result = decisionsOn(session, { ...seen.situation, cluster }, state);
-        return { done: afterFirstChecks(result, { inputs, cluster, nodeName, plans, mkeConfig }) };
+        const result = decisionsOn(session, { ...seen.situation, cluster }, state, olds);
+        const checked = { inputs: session.inputs, cluster, nodeName, plans, mkeConfig };
+        return { done: await use(afterFirstChecks(result, checked), session) };
     });
 }
 
@@ -97,7 +119,12 @@ function afterFirstChecks({ situation, create, known, stepsOf }: DryRun, checked
     };
 }
 
-function decisionsOn(session: Session, situation: Situation, state: FoundOutputs | undefined): DryRun {
+function decisionsOn(
+    session: Session,
+    situation: Situation,
+    state: FoundOutputs | undefined,
+    olds: NodeOutputs | undefined,
+): DryRun {
     const create = decideAdd(session, situation, { state: { token: NEW_TOKEN }, isNew: true });
     const known = state === undefined ? withoutState(session, situation) : ofState(session, situation, state);
     const context = known ?? { session, situation, knowledge: { state: { token: NEW_TOKEN } } };
@@ -111,7 +138,10 @@ function decisionsOn(session: Session, situation: Situation, state: FoundOutputs
         known: {
             owner,
             repair: decideRepair(own, seen, knowledge),
-            update: (state?.status === "joining" ? decideAdd : decideUpgrade)(own, seen, knowledge),
+            update:
+                state?.status === "joining"
+                    ? decideAdd(own, seen, knowledge)
+                    : decideUpgrade(own, seen, knowledge, olds),
             remove: decideDelete(own, seen, knowledge),
         },
     };

@@ -1,0 +1,110 @@
+/** How a live preview accounts for the other steps of its run. */
+import { shortList } from "../../basics/text";
+import { memberAt } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import type { DepartingNode } from "../../model/intent";
+import type { Topic } from "../../model/topics";
+import { tracesOf } from "../state/dead";
+import { withoutNodes } from "./predecessors";
+import type { Refusal } from "./refusal";
+
+/** The membership changes that precede an operation. */
+export interface Membership {
+    readonly removed: readonly DepartingNode[];
+    /** Addresses of controllers that have joined. */
+    readonly joined: readonly string[];
+}
+
+/** The cluster once these changes have succeeded. A healthy controller that rejoins at its address keeps its member. */
+export function clusterAfter(cluster: ClusterFacts, { removed, joined }: Membership): ClusterFacts {
+    const rejoins = (node: DepartingNode): boolean =>
+        joined.includes(node.host) && tracesOf(node, cluster).member?.health === "healthy";
+    const kept = removed.filter(rejoins).map(({ host }) => host);
+    const rest = withoutNodes(
+        cluster,
+        removed.filter((node) => !rejoins(node)),
+    );
+    const added = [...new Set(joined)].filter(
+        (host) => !kept.includes(host) && memberAt(rest.members, host) === undefined,
+    );
+    return {
+        ...rest,
+        members: [
+            ...rest.members,
+            // Real member IDs are unsigned.
+            ...added.map((name, index) => ({ ...HEALTHY_VOTER, id: BigInt(-1 - index), name, peerHosts: [name] })),
+        ],
+        controlNodes: [
+            ...rest.controlNodes,
+            ...added.map((name) => ({ name, uid: name, addresses: [name], k0sVersion: undefined })),
+        ],
+    };
+}
+
+const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
+
+/** What is known about an operation besides the facts of its dry run. */
+export interface Circumstances {
+    /** Earlier steps whose effect on the cluster is not predicted, by resource name. */
+    readonly after: readonly string[];
+    /** A delete that the engine runs after all creates and updates, including those that it has not shown yet. */
+    readonly runsLast?: boolean;
+    /** The operation may not take place, or not with these settings. */
+    readonly isTentative?: boolean;
+    /** Its `cluster` is unknown, and the stack's only known cluster was used instead. */
+    readonly isClusterAssumed?: boolean;
+    readonly isHostUnreachable?: boolean;
+}
+
+/** `error` fails the preview. `open`: the result cannot be predicted, for the reason in `because`. */
+export type Severity = { readonly level: "error" | "warning" } | { readonly level: "open"; readonly because: string };
+
+/** Refusals that depend only on the host, its identity and the inputs. */
+const OWN_TOPICS: readonly (Topic | undefined)[] = [
+    "foreign-cluster",
+    "second-cluster",
+    "other-owner",
+    "wrong-role",
+    "name-taken",
+    "directories",
+    "upgrade-refused",
+];
+
+/** Refusals that concern other nodes or other clients, which may change before the operation starts. */
+const CLUSTER_TOPICS: readonly (Topic | undefined)[] = [
+    "quorum",
+    "unhealthy-bystander",
+    "ghost-member",
+    "stranded-workers",
+    "version-mismatch",
+    "leave-in-progress",
+    "lock-held",
+    "living-node",
+    "lone-controller",
+];
+
+/** A refusal is an error only if no other step of the run can lift it. */
+export function severityOf(refusal: Refusal, circumstances: Circumstances): Severity {
+    const { topic, stage, stands, lookAgain, passesWithOthers } = refusal;
+    const { after, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = circumstances;
+    const open = (because: string): Severity => ({ level: "open", because });
+    const certain: Severity = { level: isTentative === true ? "warning" : "error" };
+    if (stage === "pre-flight") return certain;
+    if (isClusterAssumed === true) return open("its `cluster` is not known yet");
+    if (lookAgain) return open("this state may be transient");
+    if (passesWithOthers === true) return open("this run may remove the affected nodes first");
+    if (isHostUnreachable === true) return { level: "warning" };
+    if (OWN_TOPICS.includes(topic)) return certain;
+    if (runsLast === true) return open("deletes run last, after steps that may change this");
+    if (after.length > 0) return open(`it depends on the earlier changes to ${shortList(after)}`);
+    return CLUSTER_TOPICS.includes(topic) && stands !== true ? { level: "warning" } : certain;
+}
+
+/** A disruption budget fails the preview only if the drain is certain to run next, to time out, and to abort the operation. */
+export function isDrainFatal(
+    { isPermanent }: { readonly isPermanent: boolean },
+    onFailure: "continue" | "fail" | undefined,
+    { runsLast, isTentative }: Circumstances,
+): boolean {
+    return isPermanent && onFailure === "fail" && runsLast !== true && isTentative !== true;
+}
