@@ -151,7 +151,7 @@ class Review {
     /** `seenBy`: the inputs of the node whose `check` or `diff` revealed the change. */
     private async planned(change: PlannedChange, seenBy: Bag): Promise<void> {
         if (this.intents.get(seenBy["owner"])?.["phase"] !== "preview" || !isLive()) return;
-        await Promise.resolve(change);
+        await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
 }
 

@@ -102,6 +102,9 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, { file: "test/world/demo/scene.ts", words: 'onLastController: "reset"' })],
         ["pulumi destroy", cannot(MACHINES, { file: "test/world/demo/run.ts", words: "engine.destroy()" })],
     ],
+    "docs/guides/live-preview.md": [
+        ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("live-preview", 'PULUMI_MKE_PREVIEW: "live"')],
+    ],
     "docs/guides/drift-in-ci.md": [
         ["npm ci", ci("npm ci")],
         ["pulumi refresh --yes --non-interactive --expect-no-changes || status=$?", DRIFT],

@@ -1,0 +1,24 @@
+name: Preview
+on: pull_request
+permissions:
+  contents: read
+jobs:
+  preview:
+    # The job runs the pull request's code with the stack's SSH keys: no forks, and only after approval.
+    if: github.event.pull_request.head.repo.full_name == github.repository
+    environment: preview
+    # Must reach port 22 of every host.
+    runs-on: self-hosted
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 22, cache: npm }
+      - uses: pulumi/actions@v6
+      - run: npm ci
+      - run: pulumi preview --diff --non-interactive 2>&1 | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+        # An explicit bash sets pipefail, so a failed preview fails the job.
+        shell: bash
+        env:
+          PULUMI_MKE_PREVIEW: live
+          PULUMI_ACCESS_TOKEN: ${{ secrets.PULUMI_ACCESS_TOKEN }}
+          PULUMI_STACK: prod

@@ -1,0 +1,125 @@
+/** The live check of a node that has left the program. Pulumi shows its state only to `delete`, so the cluster's records replace it. */
+import { openHost } from "../adapters/ssh/pool";
+import { Deadline } from "../basics/deadline";
+import { defined } from "../basics/defined";
+import { MkeError, reasonOf } from "../basics/errors";
+import { silentLog } from "../basics/log";
+import { connectCluster } from "../cluster/helper";
+import { readShared } from "../cluster/shared-view";
+import { needsPinnedHostKey } from "../decide/plans/dependents";
+import { livenessOf, tracesOf } from "../decide/state/dead";
+import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
+import { completeInputs } from "../inputs/check";
+import { shareAddress } from "../model/addresses";
+import type { ClusterFacts } from "../model/cluster";
+import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { DepartingNode } from "../model/intent";
+import { candidatesFor } from "../operations/session";
+import { namedUnreachable } from "../run/permissions";
+import type { Component } from "../run/program";
+import type { FoundOutputs } from "../state/outputs";
+import { checkRemoval, type Removal, removalOf } from "./live-removal";
+import type { LiveCheck } from "./live-report";
+
+const CLUSTER_SECONDS = 60;
+
+export interface Deleted {
+    readonly kind: NodeKind;
+    readonly owner: string;
+    readonly host: string | undefined;
+}
+
+/** `other`: the inputs of a remaining node, which lead to a cluster and provide credentials. */
+export async function checkDelete(check: LiveCheck, deleted: Deleted, other: NodeInputs): Promise<void> {
+    const { run, steps, report } = check;
+    const subject = removalOf(deleted.host);
+    const pins = defined({ clusterId: other.cluster.id, caFingerprint: other.cluster.caFingerprint });
+    const candidates = candidatesFor({ inputs: other, run, state: {} }, pins.clusterId);
+    const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
+    const request = { candidates, pins, openHost, target: undefined, onlyToRead: true, silent: run.silent };
+    const connection = await connectCluster({ ...request, log: silentLog, dataDir: other.dataDir }, deadline);
+    try {
+        const cluster = await readShared(connection, deadline);
+        const node = recordOf(deleted, cluster);
+        if (node === undefined) {
+            report.notChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
+            return;
+        }
+        const declared = run.program.componentOf(other.owner);
+        const component = declared !== undefined && node.owner.startsWith(declared.prefix) ? declared : undefined;
+        const listed = [...run.program.hosts(), ...(declared?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
+        if (shareAddress([node.host], listed)) {
+            report.notChecked(subject, "the program still lists its host");
+            return;
+        }
+        const { clusterId } = cluster.helper;
+        if (steps.before(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
+
+        const inputs = inputsFor(check, deleted.kind, { other, component, cluster, node });
+        const isDead = livenessOf(node, cluster).life === "dead";
+        const skipped = await checkOnHost(check, {
+            ...{ inputs, clusterId, component, drain: undefined, runsLast: true, isTentative: true },
+            state: isDead ? stateOf(node, clusterId) : undefined,
+        });
+        steps.add({ clusterId, removes: node, runsLast: true });
+        if (skipped === undefined) return;
+        report.notChecked(subject, skipped);
+        const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
+        await report.drain(connection.kube, drain, { after: [], isTentative: true });
+    } finally {
+        connection.close();
+    }
+}
+
+/** Returns why the host could not be checked; undefined if it was. */
+async function checkOnHost(check: LiveCheck, removal: Removal): Promise<string | undefined> {
+    if (needsPinnedHostKey(removal.inputs))
+        return "a password or a secret URL requires a pinned host key, and a preview cannot read the node's state";
+    try {
+        return (await checkRemoval(check, removal))
+            ? undefined
+            : "its host is unreachable or has no marker of this resource";
+    } catch (error) {
+        if (error instanceof MkeError) return reasonOf(error);
+        throw error;
+    }
+}
+
+/** A controller that earlier versions created without a Node has no recorded owner, so its address identifies it. */
+function recordOf({ kind, owner, host }: Deleted, cluster: ClusterFacts): DepartingNode | undefined {
+    const recorded = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
+    const node = recorded.find((one) => one.owner === owner || (one.owner === "" && one.host === host));
+    return node && { ...node, owner, host: host ?? node.host };
+}
+
+interface Sources {
+    readonly other: NodeInputs;
+    readonly component: Component | undefined;
+    readonly cluster: ClusterFacts;
+    readonly node: DepartingNode;
+}
+
+/** The closest available substitute for the node's stored inputs. */
+function inputsFor({ run }: LiveCheck, kind: NodeKind, { other, component, cluster, node }: Sources): NodeInputs {
+    const { owner, host, nodeName } = node;
+    const { hostKey: _, ...shared } = other.connection;
+    const stored = run.controllers.of(cluster.helper.clusterId, []).find((one) => one.host === host);
+    const hasKubelet = tracesOf(node, cluster).node !== undefined;
+    const { privateAddress: _address, ...sibling } = other;
+    const { minControllers: _limit, ...unlimited } = other.cluster;
+    return completeInputs(kind, {
+        ...(component === undefined ? { cluster: unlimited } : sibling),
+        ...{ owner, host, nodeName, connection: stored?.connection ?? shared },
+        role: kind === "controller" && hasKubelet ? "controller+worker" : kind,
+        ...(shareAddress([host], namedUnreachable()) && { onUnreachable: "remove-from-cluster" }),
+    });
+}
+
+/** A dead node's host cannot show its marker. */
+function stateOf(
+    { nodeName, peerAddress, memberId, machineId, token = "" }: DepartingNode,
+    clusterId: string,
+): FoundOutputs {
+    const identity = { nodeName, peerAddress, memberId, machineId, token, clusterId };
+    return { ...identity, status: "unreachable", state: "", drift: [], installedBinary: false };
+}

@@ -1,0 +1,79 @@
+/** The live check of a removal. */
+import { shortList } from "../basics/text";
+import { clusterAfter } from "../decide/plans/forecast";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { recordedControllers } from "../decide/state/recorded-nodes";
+import type { ClusterFacts } from "../model/cluster";
+import type { DrainInputs, NodeInputs } from "../model/inputs";
+import { type DryRun, withDryRun } from "../operations/dry-run";
+import type { Component } from "../run/program";
+import type { FoundOutputs } from "../state/outputs";
+import { withoutWaiting } from "./live-inputs";
+import type { LiveCheck } from "./live-report";
+
+export interface Removal {
+    readonly inputs: NodeInputs;
+    readonly clusterId: string | undefined;
+    /** undefined: the host's marker identifies the node. */
+    readonly state: FoundOutputs | undefined;
+    /** undefined if the node's stored settings are not available. */
+    readonly drain: DrainInputs | undefined;
+    /** Its component, as the program declares it now. */
+    readonly component: Component | undefined;
+    readonly runsLast: boolean;
+    readonly isTentative: boolean;
+}
+
+export function removalOf(host: string | undefined): string {
+    return host === undefined ? "the removal" : `the removal of ${host}`;
+}
+
+/** Returns false if the node could not be identified on its host. */
+export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal): Promise<boolean> {
+    const { inputs, state, runsLast, isTentative } = removal;
+    const subject = removalOf(inputs.host);
+    const earlier = steps.before(removal.clusterId, runsLast);
+    let joined: readonly string[] = [];
+    return withDryRun(run, withoutWaiting(inputs), state, {
+        project: (_, { cluster }) => {
+            joined = [...earlier.joined, ...pendingJoins(removal, cluster)];
+            return clusterAfter(cluster, { removed: earlier.removed, joined });
+        },
+        use: async ({ known, situation: { host, nodeName } }, { alone, cluster: { kube } }) => {
+            if (known?.owner !== inputs.owner) return false;
+            const plan = known.remove;
+            const circumstances = {
+                after: earlier.after,
+                runsLast,
+                isTentative,
+                isHostUnreachable: host === undefined,
+            };
+            // The dry run treats its own helper as the last controller.
+            if (alone && joined.length > 0)
+                report.notChecked(subject, `it depends on the join of ${shortList(joined)}`);
+            else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);
+            else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
+            else report.found(describeRemoval(subject, plan));
+            const drains = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
+            if (drains) await report.drain(kube, { nodeName, settings: removal.drain, isRemoval: true }, circumstances);
+            return true;
+        },
+    });
+}
+
+/** The listed controllers that have no member yet. They join before the engine starts its final deletes. */
+function pendingJoins({ component, inputs, runsLast }: Removal, cluster: ClusterFacts): string[] {
+    if (!runsLast || component === undefined || inputs.role === "worker") return [];
+    const recorded = recordedControllers(cluster, []);
+    return component.hosts
+        .filter(({ host }) => !recorded.some((node) => node.host === host))
+        .map(({ key, host }) => host ?? key);
+}
+
+function describeRemoval(
+    subject: string,
+    plan: Exclude<NonNullable<DryRun["known"]>["remove"], Refusal | { kind: "end-cluster" }>,
+): string {
+    if (plan.kind === "leave-alone") return `${subject} changes nothing: ${plan.why}`;
+    return [`${subject} is permitted`, ...plan.notes].join("; ");
+}

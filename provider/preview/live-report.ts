@@ -1,0 +1,98 @@
+import type { Kube } from "../adapters/kube";
+import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { type Log, prefixedLog } from "../basics/log";
+import { shortList } from "../basics/text";
+import { type Circumstances, isDrainFatal, severityOf } from "../decide/plans/forecast";
+import type { Refusal } from "../decide/plans/refusal";
+import type { DrainInputs } from "../model/inputs";
+import { PROBE_STAGE } from "../operations/probe-host";
+import { refusedBy } from "../operations/refused";
+import type { Run } from "../run/run";
+import { forecastDrain } from "../stages/node/drain-forecast";
+import type { EarlierSteps } from "./live-steps";
+
+/** The check of one change. */
+export interface LiveCheck {
+    readonly run: Run;
+    readonly steps: EarlierSteps;
+    readonly report: Report;
+}
+
+export interface PlannedDrain {
+    readonly nodeName: string;
+    /** undefined if the node's stored settings are not available. */
+    readonly settings: DrainInputs | undefined;
+    /** The node does not return, as it does after an upgrade. */
+    readonly isRemoval: boolean;
+}
+
+/** Prints the findings for one resource, and keeps the one that fails the preview. */
+export class Report {
+    private readonly log: Log;
+    /** Thrown once the check has ended, so that it is not mistaken for a failure to check. */
+    failure: MkeError | undefined;
+
+    constructor(readonly name: string) {
+        this.log = prefixedLog(name);
+    }
+
+    /** `subject`, here and below, names the operation: `the join`, `the removal of 10.0.0.1`. */
+    notChecked(subject: string, why: string): void {
+        this.found(`${subject} was not checked: ${why}`);
+    }
+
+    found(text: string): void {
+        this.log.line(`live: ${text}`);
+    }
+
+    warn(text: string): void {
+        this.log.line(`warning: ${text}`, "quiet");
+    }
+
+    refused(subject: string, host: string, refusal: Refusal, circumstances: Circumstances): void {
+        const severity = severityOf(refusal, circumstances);
+        const { what, evidence, advice = "" } = refusal;
+        const why = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
+        if (severity.level === "open") this.found(`${subject} would be refused now, but ${severity.because}: ${why}`);
+        else if (severity.level === "warning") this.warn(`${subject} would be refused: ${why}. ${advice}`.trim());
+        else this.failure ??= refusedBy({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
+    }
+
+    /** A dry run that did not reach a decision. Only inputs that contradict the state fail the preview. */
+    failed(subject: string, error: unknown): void {
+        if (!(error instanceof MkeError)) throw error;
+        if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
+        else if (
+            error instanceof HostKeyError ||
+            (error instanceof RefusedError && error.details.stage === PROBE_STAGE)
+        )
+            this.warn(`${subject} would be refused: ${reasonOf(error)}`);
+        else this.notChecked(subject, reasonOf(error));
+    }
+
+    async drain(
+        kube: Kube,
+        { nodeName, settings, isRemoval }: PlannedDrain,
+        circumstances: Circumstances,
+    ): Promise<void> {
+        const { holds, localVolumes } = await forecastDrain(kube, nodeName);
+        const pods = shortList(localVolumes);
+        if (localVolumes.length > 0 && isRemoval)
+            this.warn(`pods with local volumes cannot move from Node ${nodeName} to another Node: ${pods}`);
+        else if (localVolumes.length > 0)
+            this.found(`pods with local volumes are down until Node ${nodeName} returns: ${pods}`);
+        for (const hold of settings?.enabled === false ? [] : holds) {
+            const what = `the drain of Node ${nodeName} would be held: ${hold.what}`;
+            if (!isDrainFatal(hold, settings?.onFailure, circumstances)) this.warn(what + afterTimeout(settings));
+            else this.failure ??= new RefusedError({ stage: "previewing the drain", what, advice: BUDGET_ADVICE });
+        }
+    }
+}
+
+const BUDGET_ADVICE = 'Waiting cannot help, and `drain.onFailure` is "fail". Relax the budget or add replicas first.';
+
+function afterTimeout(settings: DrainInputs | undefined): string {
+    if (settings === undefined) return "";
+    const outcome = settings.onFailure === "fail" ? "the operation fails" : "the pods are stopped anyway";
+    return `; after ${settings.timeout} s ${outcome}`;
+}

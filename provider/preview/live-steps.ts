@@ -1,0 +1,56 @@
+import type { Membership } from "../decide/plans/forecast";
+import { shareAddress } from "../model/addresses";
+import type { ControllerAddress } from "../model/inputs";
+import type { DepartingNode } from "../model/intent";
+
+/** What one change of the run does to its cluster. */
+export interface Step {
+    /** undefined if the preview could not determine it. */
+    readonly clusterId: string | undefined;
+    readonly removes?: DepartingNode;
+    /** The address of a controller that joins, or a placeholder if it is unknown. */
+    readonly joins?: string;
+    /** The name of a resource whose effect is not predicted, such as a repair or an upgrade. */
+    readonly changes?: string;
+    /** The engine runs it after all creates and updates. */
+    readonly runsLast?: boolean;
+}
+
+/** The changes that a live preview has seen so far, in the engine's order. */
+export class EarlierSteps {
+    private readonly steps: Step[] = [];
+    /** The controllers of each cluster whose control plane changes, by cluster ID. */
+    readonly clusters = new Map<string, readonly ControllerAddress[]>();
+    /** Whether a control plane with `bootstrap` may create a cluster in this run, by component. */
+    readonly bootstraps = new Map<string | undefined, boolean>();
+    /** Lists of controllers of which none responded, so that a large pool waits for them only once. */
+    readonly unreachable = new Set<string>();
+
+    add(step: Step): void {
+        this.steps.push(step);
+    }
+
+    mayBootstrap(): boolean {
+        return [...this.bootstraps.values()].includes(true);
+    }
+
+    /** The steps in that cluster that precede an operation. */
+    before(clusterId: string | undefined, runsLast = false): Membership & { readonly after: readonly string[] } {
+        const done = this.steps.filter((step) => runsLast || step.runsLast !== true);
+        const own = done.filter((step) => step.clusterId === clusterId);
+        const possible = done.filter((step) => [undefined, clusterId].includes(step.clusterId));
+        return {
+            removed: own.flatMap(({ removes }) => removes ?? []),
+            joined: own.flatMap(({ joins }) => joins ?? []),
+            after: [...new Set(possible.flatMap(({ changes }) => changes ?? []))],
+        };
+    }
+
+    /** The node that an earlier step removes from this host, in any cluster. */
+    removedFrom(host: string): DepartingNode | undefined {
+        const immediate = this.steps.filter(({ runsLast }) => runsLast !== true);
+        return immediate
+            .flatMap(({ removes }) => removes ?? [])
+            .find((node) => shareAddress([host], [node.host, node.peerAddress ?? node.host]));
+    }
+}

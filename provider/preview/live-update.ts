@@ -1,0 +1,76 @@
+/** The live check of an update. */
+import { shortList } from "../basics/text";
+import { clusterAfter } from "../decide/plans/forecast";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import type { NodeInputs } from "../model/inputs";
+import { type DryRun, withDryRun } from "../operations/dry-run";
+import { requireSameCluster } from "../operations/other-cluster";
+import { storeWhileDown } from "../operations/store-while-down";
+import type { NodeOutputs } from "../state/outputs";
+import { describeAdd } from "./live-create";
+import { withoutWaiting } from "./live-inputs";
+import type { LiveCheck } from "./live-report";
+
+export const UPDATE = "the update";
+
+type Plan = Exclude<NonNullable<DryRun["known"]>["update"], Refusal>;
+
+/** Returns true if the update is known to leave the node's health and version as they are. */
+export async function checkUpdate(
+    { run, steps, report }: LiveCheck,
+    inputs: NodeInputs,
+    old: NodeOutputs,
+): Promise<boolean> {
+    await requireSameCluster(old, withoutWaiting(inputs));
+    const earlier = steps.before(old.clusterId);
+    return withDryRun(run, withoutWaiting(inputs), old, {
+        olds: old,
+        project: (_, { cluster }) => clusterAfter(cluster, earlier),
+        use: async ({ known, situation }, session) => {
+            const { nodeName, host } = situation;
+            if (known === undefined) return false;
+            const plan = known.update;
+            if (storeWhileDown({ ...session, inputs }, situation, old) !== undefined) {
+                report.found("the host is unreachable, so the new settings are only stored");
+                return true;
+            }
+            const circumstances = { after: earlier.after, isHostUnreachable: host === undefined };
+            if (isRefusal(plan)) {
+                report.refused(UPDATE, inputs.host, plan, circumstances);
+                return false;
+            }
+            report.found(describeUpdate(plan, nodeName, earlier.after));
+            const isRemoval = plan.kind === "rebuild";
+            if (isRemoval ? plan.removal.steps.drain : plan.kind === "upgrade" && plan.drain) {
+                // A blocked upgrade is deferred before its drain.
+                const isTentative = plan.kind === "upgrade" && plan.blockers.length > 0;
+                const drain = { nodeName, settings: inputs.drain, isRemoval };
+                await report.drain(session.cluster.kube, drain, { ...circumstances, isTentative });
+            }
+            return plan.kind === "repair" && plan.drift.length === 0 && plan.changes.settings === undefined;
+        },
+    });
+}
+
+function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]): string {
+    switch (plan.kind) {
+        case "add":
+            return describeAdd(plan, nodeName);
+        case "finish":
+            return `completes the interrupted join of ${nodeName}`;
+        case "rebuild":
+            return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
+        case "upgrade": {
+            const upgrade = `upgrades ${nodeName} from ${plan.from} to ${plan.to}`;
+            if (plan.blockers.length === 0) return upgrade;
+            const when =
+                after.length === 0
+                    ? "in a later run, because of"
+                    : `once the changes to ${shortList(after)} have cleared`;
+            return `${upgrade} ${when} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
+        }
+        case "repair":
+            if (plan.drift.length > 0) return `repairs ${nodeName}: ${plan.drift.join("; ")}`;
+            return `${nodeName} is healthy and can be updated`;
+    }
+}

@@ -1,0 +1,164 @@
+/** `PULUMI_MKE_PREVIEW=live`: runs the dry run for each planned change. It writes nothing to hosts or the cluster. */
+import { isDeepStrictEqual } from "node:util";
+import { defined } from "../basics/defined";
+import { ConnectionError } from "../basics/errors";
+import { FINDING_HELPER } from "../cluster/agreement";
+import { withLogins } from "../inputs/controllers";
+import { shareAddress } from "../model/addresses";
+import { type Bag, holdsUnknown } from "../model/bag";
+import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import type { Run } from "../run/run";
+import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
+import { checkBootstrap, checkCreate, checkHost, JOIN } from "./live-create";
+import { checkDelete } from "./live-delete";
+import { knownControllers, knownInputs, missingInputs } from "./live-inputs";
+import { checkRemoval, removalOf } from "./live-removal";
+import { type LiveCheck, Report } from "./live-report";
+import { EarlierSteps } from "./live-steps";
+import { checkUpdate, UPDATE } from "./live-update";
+import type { PlannedChange } from "./planned-change";
+
+type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
+
+const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
+
+/** Call once per change, in the engine's order. Rejects only for a refusal that no other step of the run can lift. */
+export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
+    const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
+    stepsOfRuns.set(run, steps);
+    const report = new Report(resourceName(change.action === "delete" ? change : change.inputs));
+    const check = { run, steps, report };
+    if (change.action === "create") await previewCreate(check, change.kind, change.inputs);
+    else if (change.action === "update") await previewUpdate(check, change);
+    else if (change.action === "replace") await previewReplace(check, change);
+    else await previewDelete(check, change);
+    if (report.failure !== undefined) throw report.failure;
+}
+
+/** `old`: the node that it succeeds. */
+async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?: NodeOutputs): Promise<void> {
+    const { run, steps, report } = check;
+    const component = run.program.lifecycleOf(String(given["owner"])).component;
+    const isFounder = old === undefined && !steps.bootstraps.has(component) && mayBootstrap(run, given);
+    if (isFounder) steps.bootstraps.set(component, true);
+    const isAssumed = knownControllers(given).length === 0;
+    const inputs = knownInputs(kind, given, old ? { ...inputsOf(old) } : isAssumed ? onlyCluster(check) : {});
+    const isPredicted = await attempt(check, { subject: JOIN, given, inputs }, async () => {
+        if (isFounder && (await checkBootstrap(check, inputs))) return false;
+        if (isFounder) steps.bootstraps.set(component, false);
+        if (steps.removedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
+        return checkCreate(check, inputs, isAssumed);
+    });
+    // A new worker lifts no refusal of another node.
+    if (isPredicted || (kind === "worker" && old === undefined)) return;
+    const { host } = given;
+    const joins = typeof host === "string" && !holdsUnknown(host) ? host : `the successor of ${report.name}`;
+    steps.add({ clusterId: old?.clusterId, changes: report.name, ...(old && kind === "controller" && { joins }) });
+}
+
+function mayBootstrap({ program, controllers }: Run, given: Bag): boolean {
+    const listed = knownControllers(given).map(({ host }) => host);
+    return program.bootstraps(String(given["owner"])) && controllers.clusterOf(listed) === undefined;
+}
+
+/** The host still runs the node that an earlier step removes, so only its preflight can be checked. */
+async function checkAfterReset(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs | undefined): Promise<false> {
+    const own = old !== undefined && shareAddress([old.host], [inputs.host]) ? old : undefined;
+    const connection = { ...defined({ hostKey: own?.hostKey }), ...inputs.connection };
+    const why = "it depends on the reset of the host";
+    if (own !== undefined && !isDeepStrictEqual(own.triggers, inputs.triggers)) {
+        check.report.notChecked(JOIN, `${why}, and changed \`triggers\` may replace the machine`);
+    } else await checkHost(check, { ...inputs, connection }, why, { k0sVersion: own?.k0sVersion });
+    return false;
+}
+
+async function previewUpdate(check: LiveCheck, { kind, inputs: given, old }: Change<"update">): Promise<void> {
+    const inputs = knownInputs(kind, given, { ...inputsOf(old) });
+    rememberCluster(check, old);
+    const isPredicted = await attempt(check, { subject: UPDATE, given, inputs }, () => checkUpdate(check, inputs, old));
+    if (!isPredicted) check.steps.add({ clusterId: old.clusterId, changes: check.report.name });
+}
+
+async function previewReplace(
+    check: LiveCheck,
+    { kind, inputs: given, old, deletesFirst }: Change<"replace">,
+): Promise<void> {
+    const { run, steps } = check;
+    const { clusterId } = old;
+    const owner = String(given["owner"]);
+    rememberCluster(check, old);
+    // A controller's successor stays in its cluster, even if the program lists only new hosts.
+    if (kind === "controller") run.controllers.remember(withLogins({ ...given, clusterId }));
+    if (!deletesFirst) await previewCreate(check, kind, given, old);
+    const isRetained = (run.program.lifecycleOf(owner).retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
+    const isRemoved = steps
+        .before(clusterId)
+        .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
+    if (!isRetained && !isRemoved) {
+        const inputs = run.removalInputs(old, inputsOf(old));
+        // Once its unknown inputs are resolved, the resource may not be replaced after all.
+        const isTentative = missingInputs(given) !== undefined;
+        const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
+        await attempt(check, { subject: removalOf(old.host), given: {}, inputs }, () =>
+            checkRemoval(check, { ...removal, component: run.program.componentOf(owner) }),
+        );
+        steps.add({ clusterId, removes: old, runsLast: !deletesFirst });
+    }
+    if (deletesFirst) await previewCreate(check, kind, given, old);
+}
+
+async function previewDelete(check: LiveCheck, change: Change<"delete">): Promise<void> {
+    const { seenBy, host } = change;
+    const subject = removalOf(host);
+    const other = knownInputs(kindOf(seenBy["role"]), seenBy, onlyCluster(check));
+    if (other.cluster.controllers.length === 0) {
+        check.report.notChecked(subject, "its `cluster` is not known");
+        return;
+    }
+    await attempt(check, { subject, given: { connection: seenBy["connection"] }, inputs: other }, async () => {
+        await checkDelete(check, change, other);
+        return true;
+    });
+}
+
+function rememberCluster({ steps }: LiveCheck, old: NodeOutputs): void {
+    if (old.role !== "worker" && old.clusterId !== undefined)
+        steps.clusters.set(old.clusterId, inputsOf(old).cluster.controllers);
+}
+
+/** A pool's `cluster` is unknown while its control plane changes. If the stack has exactly one cluster, that is the likely value. */
+function onlyCluster({ run, steps }: LiveCheck): Bag {
+    const stored = run.program.hosts().flatMap((host) => run.controllers.clusterOf([host]) ?? []);
+    const [id, ...others] = new Set([...steps.clusters.keys(), ...stored]);
+    if (id === undefined || others.length > 0 || steps.mayBootstrap()) return {};
+    return { cluster: { id, controllers: steps.clusters.get(id) ?? run.controllers.of(id, []) } };
+}
+
+interface Attempt {
+    readonly subject: string;
+    /** The inputs that must be known. */
+    readonly given: Bag;
+    readonly inputs: NodeInputs;
+}
+
+/** Runs a check, or reports why that is impossible and returns false. */
+async function attempt(
+    { steps, report }: LiveCheck,
+    { subject, given, inputs }: Attempt,
+    action: () => Promise<boolean>,
+): Promise<boolean> {
+    const hosts = inputs.cluster.controllers.map(({ host }) => host).join();
+    const skipped =
+        missingInputs(given)?.skipped ??
+        (steps.unreachable.has(hosts) ? "none of the controllers can be used" : undefined);
+    try {
+        if (skipped === undefined) return await action();
+        report.notChecked(subject, skipped);
+    } catch (error) {
+        const isClusterDown = error instanceof ConnectionError && error.details.stage === FINDING_HELPER;
+        // A controller is never its own helper, so its failure proves nothing for other nodes.
+        if (isClusterDown && inputs.role === "worker") steps.unreachable.add(hosts);
+        report.failed(subject, error);
+    }
+    return false;
+}

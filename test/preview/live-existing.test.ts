@@ -1,0 +1,142 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { UNKNOWN } from "../../provider/model/bag";
+import { withEnvironment } from "../world/support/ssh-agent";
+import { addDatabase, LiveScene } from "./live-scene";
+
+const MUST_DRAIN = { drain: { onFailure: "fail" } };
+
+describe("the live preview of a replacement", () => {
+    const scene = new LiveScene();
+
+    it("checks the removal first, then only the preflight of the host that it resets", async () => {
+        await scene.adopt(["w1"]);
+        assert.match(
+            await scene.preview("w1", { nodeName: "other" }),
+            /^w1: live: the removal of 10\.77\.0\.21 is permitted\nw1: live: the host passes preflight; .* reset of the host$/,
+        );
+        const unfit = scene.preview("w1", { nodeName: "other", preflight: { minCpus: 64 } });
+        await assert.rejects(unfit, { name: "RefusedError", message: /CPUs: \d+ found, 64 required/ });
+    });
+
+    it("fails if a budget is certain to hold a drain that must succeed", async () => {
+        await scene.adopt(["w1"], MUST_DRAIN);
+        addDatabase(scene.sim, "w1", 2);
+        const preview = scene.preview("w1", { ...MUST_DRAIN, nodeName: "other" });
+        await assert.rejects(preview, { name: "RefusedError", message: /budget shop\/db holds db-0: it requires all/ });
+    });
+
+    it("warns of that budget and of local volumes if the removal runs last", async () => {
+        await scene.adopt(["w1"], MUST_DRAIN);
+        addDatabase(scene.sim, "w1", 2);
+        const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
+        assert.match(output, /^w1: live: joins the cluster as w2$/m);
+        assert.match(output, /^w1: warning: pods with local volumes .*: shop\/db-0 \(disk\)$/m);
+        assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
+    });
+
+    it("does not check a machine that changed triggers may replace", async () => {
+        await scene.adopt(["w1"]);
+        const output = await scene.preview("w1", { triggers: ["new image"], preflight: { minCpus: 64 } });
+        assert.match(output, /^w1: live: the join was not checked: .*`triggers` may replace the machine$/m);
+    });
+
+    it("counts the successor before a controller leaves", async () => {
+        await scene.adopt(["c1", "c2", "c3"]);
+        const cluster = { ...(scene.program("c1")["cluster"] as object), minControllers: 3 };
+        scene.state.set("c1", { ...scene.state.get("c1"), cluster });
+        assert.match(
+            await scene.preview("c1", { cluster, host: UNKNOWN }),
+            /^c1: live: the removal of \S+ is permitted$/m,
+        );
+    });
+
+    it("does not take a lone controller's replacement for the end of the cluster", async () => {
+        await scene.adopt(["c1"], { onLastController: "reset" });
+        const output = await scene.preview("c1", { host: scene.host("c2") });
+        assert.match(output, /^c1: live: joins .*\nc1: live: .* not checked: it depends on the join of 10\.77\.0\.12$/);
+    });
+
+    it("assumes that a dead predecessor leaves first, if the program permits that @long", async () => {
+        await scene.adopt(["c1", "c2", "c3"]);
+        scene.sim.find("c3").powerOff();
+        scene.sim.advance(300);
+        const host = scene.host("c4");
+        assert.match(
+            await scene.preview("c3", { host }),
+            /^c3: warning: the join would be refused: .*PULUMI_MKE_REMOVE/,
+        );
+        const output = await withEnvironment({ PULUMI_MKE_REMOVE_UNREACHABLE: "10.77.0.13" }, () =>
+            scene.preview("c3", { host }),
+        );
+        assert.match(
+            output,
+            /^c3: live: first removes its predecessor 10\.77\.0\.13 .*\nc3: live: joins the cluster as c4$/,
+        );
+    }).timeout("3m");
+});
+
+describe("the live preview of an update", () => {
+    const scene = new LiveScene();
+
+    it("fails if the node is given the controllers of another cluster", async () => {
+        await scene.adopt(["w1"]);
+        const controllers = [{ host: scene.host("c2"), connection: scene.sim.connectionArgs("c2") }];
+        scene.sim.bootstrapController("c2");
+        await assert.rejects(scene.preview("w1", { cluster: { controllers } }), { topic: "other-cluster" });
+    });
+
+    it("warns of an unreachable host, unless no change needs the host", async () => {
+        await scene.adopt(["w1"]);
+        scene.sim.find("w1").powerOff();
+        assert.match(await scene.preview("w1", { labels: { a: "b" } }), /^w1: warning: the update would be refused/);
+        assert.match(await scene.preview("w1", { adopt: "never" }), /^w1: live: .* settings are only stored$/);
+    });
+});
+
+describe("the live preview of a delete", () => {
+    const scene = new LiveScene();
+
+    it("identifies the node by its marker, and warns of what would hold its drain", async () => {
+        await scene.adopt(["c1", "w1"]);
+        addDatabase(scene.sim, "w1", 1);
+        const output = await scene.previewDelete("w1");
+        assert.match(output, /^w1: live: the removal of 10\.77\.0\.21 is permitted$/m);
+        assert.match(output, /^w1: warning: .* shop\/db holds db-0: 1 of 2 pods are healthy, and it requires 1$/m);
+    });
+
+    it("does not log in to the host with a password, and still checks the drain", async () => {
+        await scene.adopt(["c1", "w1"]);
+        addDatabase(scene.sim, "w1", 2);
+        closeAll();
+        const since = scene.sim.events.length;
+        const { hostKey } = scene.state.get("c1") as { hostKey: string };
+        const connection = { ...scene.sim.connectionArgs("c1"), hostKey, sudoPassword: "secret" };
+        const output = await scene.previewDelete("w1", { connection });
+        assert.match(output, /^w1: live: .* not checked: a password or a secret URL requires a pinned host key/);
+        assert.match(output, /^w1: warning: the drain of Node w1 would be held/m);
+        assert.deepEqual(
+            scene.sim.events.slice(since).filter(({ host, kind }) => host === "w1" && kind === "program"),
+            [],
+        );
+    });
+
+    it("does not contact a host that the cluster has no record of", async () => {
+        scene.host("w1");
+        assert.match(
+            await scene.previewDelete("w1"),
+            /^w1: live: .* not checked: the cluster of \S+ has no record of it$/,
+        );
+    });
+
+    it("reports a dead node whose removal is not permitted", async () => {
+        await scene.adopt(["c1", "w1"]);
+        scene.sim.find("w1").powerOff();
+        scene.sim.advance(300);
+        assert.match(
+            await scene.previewDelete("w1"),
+            /^w1: warning: .* refused: the host is unreachable, and onUnreachable/,
+        );
+    }).timeout("1m");
+});

@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { logInto } from "../../provider/basics/log";
+import { check } from "../../provider/inputs/check";
+import type { Bag } from "../../provider/model/bag";
+import type { NodeKind } from "../../provider/model/inputs";
+import { previewLive } from "../../provider/preview/live";
+import type { PlannedChange } from "../../provider/preview/planned-change";
+import type { Run } from "../../provider/run/run";
+import { difference } from "../../provider/state/diff";
+import type { NodeOutputs } from "../../provider/state/outputs";
+import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
+import type { HostOptions } from "../world/sim/model/host";
+import { created, programOf } from "../world/sim/program-of";
+import { LOOKING } from "../world/support/looking";
+import { controller, newRun, worker } from "../world/support/provider";
+
+/** Everything that clients wrote to hosts, the Kubernetes API or etcd since that event. */
+export function writesSince(sim: Simulation, since: number): string[] {
+    return sim.events
+        .slice(since)
+        .filter(({ kind, what }) => kind.endsWith("-write") || (kind === "program" && !LOOKING.has(what)))
+        .map(({ kind, what }) => `${kind} ${what}`);
+}
+
+/** Adds a Ready pod with a local volume. Its budget requires `desiredHealthy` of two pods, of which one is healthy. */
+export function addDatabase(sim: Simulation, nodeName: string, desiredHealthy: number): void {
+    const { store } = sim.cluster;
+    const metadata = { name: "db", namespace: "shop" };
+    store.create(RESOURCES.pods, {
+        metadata: { ...metadata, name: "db-0", labels: { app: "db" } },
+        spec: { nodeName, volumes: [{ name: "data", persistentVolumeClaim: { claimName: "db" } }] },
+        status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] },
+    });
+    store.create(RESOURCES.claims, { metadata, spec: { volumeName: "disk" } });
+    store.create(RESOURCES.volumes, { metadata: { name: "disk" }, spec: { local: { path: "/mnt/disk" } } });
+    store.create(RESOURCES.budgets, {
+        metadata,
+        spec: { selector: { matchLabels: { app: "db" } } },
+        status: { observedGeneration: 1, disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy, expectedPods: 2 },
+    });
+}
+
+/** A simulated cluster with the controller c1, and one preview of it. Each previewed change is checked for writes. */
+export class LiveScene {
+    sim!: Simulation;
+    private run!: Run;
+    readonly state = new Map<string, Bag>();
+
+    constructor() {
+        beforeEach(async () => {
+            this.run = newRun();
+            this.sim = await startSimulation({ speed: 30, wobble: false });
+            this.host("c1");
+            this.sim.bootstrapController("c1");
+        });
+        afterEach(async () => {
+            this.state.clear();
+            closeAll();
+            newRun();
+            await this.sim.close();
+        });
+    }
+
+    /** c2 gets the address 10.77.0.12, and w1 10.77.0.21. */
+    host(name: string, options: Partial<HostOptions> = {}): string {
+        const address = `10.77.0.${name.startsWith("c") ? 1 : 2}${name.slice(1)}`;
+        return this.sim.host(name, { address, ...options }).address;
+    }
+
+    /** Adds running nodes to the cluster and the state, then starts a new run. */
+    async adopt(names: readonly string[], more: Bag = {}): Promise<void> {
+        for (const name of names.filter((one) => one !== "c1")) {
+            this.host(name);
+            this.sim.addSettled(name, kindOf(name) === "worker" ? "worker" : "controller+worker");
+        }
+        for (const name of names) {
+            const provider = kindOf(name) === "worker" ? worker : controller;
+            this.state.set(name, (await created(provider, this.program(name, more))).outs);
+        }
+        this.run = newRun();
+    }
+
+    program(name: string, more: Bag = {}): Bag {
+        return programOf(this.sim, name, { timeouts: { connect: 2 }, ...more });
+    }
+
+    /** Previews the resource with these inputs as the provider would, and returns what it printed. */
+    preview(name: string, more: Bag = {}): Promise<string> {
+        const [kind, given, stored] = [kindOf(name), this.program(name, more), this.state.get(name)];
+        const inputs = this.checked(kind, given);
+        if (stored === undefined) return this.show({ action: "create", kind, inputs });
+        const result = difference(stored, inputs);
+        this.run.remember(stored);
+        this.run.program.diffed(stored, inputs, result);
+        const change = { kind, inputs, old: stored as unknown as NodeOutputs };
+        if (result.replaces.length === 0) return this.show({ action: "update", ...change });
+        return this.show({ action: "replace", ...change, deletesFirst: result.deleteBeforeReplace });
+    }
+
+    /** Previews the delete of a resource, as seen by c1 with these inputs. */
+    previewDelete(name: string, more: Bag = {}): Promise<string> {
+        const { owner, host } = this.program(name) as { owner: string; host: string };
+        const seenBy = this.checked("controller", this.program("c1", more));
+        return this.show({ action: "delete", kind: kindOf(name), owner, host, seenBy });
+    }
+
+    private checked(kind: NodeKind, given: Bag): Bag {
+        const { inputs, failures } = check(kind, given);
+        assert.deepEqual(failures, []);
+        this.run.program.checked({}, given, inputs);
+        return inputs;
+    }
+
+    private async show(change: PlannedChange): Promise<string> {
+        const since = this.sim.events.length;
+        const lines: string[] = [];
+        logInto({ write: (line) => lines.push(line) });
+        try {
+            await previewLive(this.run, change);
+            return lines
+                .filter((line) => /^\S+: (live|warning): /.test(line))
+                .join("")
+                .trimEnd();
+        } finally {
+            logInto(undefined);
+            assert.deepEqual(writesSince(this.sim, since), []);
+        }
+    }
+}
+
+function kindOf(name: string): NodeKind {
+    return name.startsWith("c") ? "controller" : "worker";
+}
