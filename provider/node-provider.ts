@@ -87,7 +87,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                     run.permissions.remember(kind, withLogins({ ...news, owner }));
                 }
                 const review = load.review().reviewOf(run);
-                const result = load.diff().diff(olds, news, undefined, review.effectOn(old, news));
+                const result = load.diff().diff(olds, news, undefined, review.explainer(old, news));
                 const isReplaced = result.replaces.length > 0;
                 remember(old);
                 requireUpgradePath(olds, news, result);

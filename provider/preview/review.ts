@@ -6,7 +6,7 @@ import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 import type { Run } from "../run/run";
-import { changedInputs, type DiffResult, isStoredOnly } from "../state/diff";
+import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
 import { type NodeOutputs, resourceName } from "../state/outputs";
 import { effectOfReplacement, effectOfUpdate, ignoredVersion } from "./effects";
@@ -14,7 +14,9 @@ import type { PlannedChange } from "./planned-change";
 import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseMove } from "./refusals";
 import { listedIn, ListReview } from "./review-lists";
 
-export const PREVIEW_VARIABLE = "PULUMI_MKE_PREVIEW";
+const PREVIEW_VARIABLE = "PULUMI_MKE_PREVIEW";
+
+const CASCADE: Order = { deletesFirst: true, isCertain: true };
 
 const reviews = new WeakMap<Run, Review>();
 
@@ -49,21 +51,24 @@ class Review {
         // In an update, that node has been deleted by now.
         if (cascade !== undefined && intent["phase"] === "preview") {
             const { old, result } = cascade;
-            await this.replaced(kind, old, inputs, result, { deletesFirst: true, isCertain: true });
+            await this.replaced(kind, old, inputs, result, CASCADE);
         } else if (cascade === undefined && !("owner" in olds)) {
             await this.planned({ action: "create", kind, inputs }, inputs);
         }
     }
 
-    /** For the line that `diff` logs. Undefined at the end of a refresh, which changes nothing. */
-    effectOn(olds: Bag, news: Bag): ((result: DiffResult) => string) | undefined {
+    /** Adds the effect to the line that `diff` logs, except at the end of a refresh, which changes nothing. */
+    explainer(olds: Bag, news: Bag): Explain | undefined {
         const isCascade = !this.intents.has(news["owner"]);
         if (isLater(olds) || (isCascade && !holdsUnknown(news))) return undefined;
         const old = olds as unknown as NodeOutputs;
-        return (result) => {
-            if (result.replaces.length === 0) return effectOfUpdate(old, news, changedInputs(olds, news));
-            const order = isCascade ? { deletesFirst: true, isCertain: true } : this.orderOf(news, result);
-            return effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news) });
+        return (line, result) => {
+            if (result.replaces.length > 0) {
+                const order = isCascade ? CASCADE : this.orderOf(news, result);
+                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news) })}`;
+            }
+            // The engine only asks whether the node must go ahead of a dependency. The node's own diff follows.
+            return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
         };
     }
 

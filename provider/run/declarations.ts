@@ -51,6 +51,8 @@ export class Declarations {
             if (isReplaced && holdsUnknown(news)) this.cascaded.add(olds["token"]);
             return;
         }
+        // A later diff is the refresh of a predecessor that awaits its delete.
+        if (entry.storedToken !== undefined) return;
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
         this.noteFormerOwner(entry, olds["owner"]);
         Object.assign(entry, { storedToken: token, clusterId }, !isReplaced && { machineId });

@@ -23,6 +23,9 @@ export interface Difference extends DiffResult {
     readonly reason: string | undefined;
 }
 
+/** Completes the line that announces a change; undefined suppresses it. */
+export type Explain = (line: string, result: DiffResult) => string | undefined;
+
 const NOTHING: DiffResult = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: false };
 
@@ -30,12 +33,12 @@ const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: f
 const NAMES_SHOWN = 8;
 
 /** Compares outputs in state with checked inputs; contacts nothing and never throws (a refresh would fail with it). */
-export function diff(olds: Bag, news: Bag, log?: Log, effect?: (result: DiffResult) => string): DiffResult {
+export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) => line): DiffResult {
     try {
         const { reason, ...result } = difference(olds, news);
         const what = result.replaces.length > 0 ? "replaced" : "updated";
-        const consequence = reason === undefined || effect === undefined ? "" : `. Effect: ${effect(result)}`;
-        if (reason !== undefined) (log ?? logOf(news)).line(`will be ${what}: ${reason}${consequence}`);
+        const line = reason === undefined ? undefined : explain(`will be ${what}: ${reason}`, result);
+        if (line !== undefined) (log ?? logOf(news)).line(line);
         return result;
     } catch {
         // The update looks at everything again, and can say what is wrong with the state.

@@ -215,6 +215,14 @@ describe("the offline preview", () => {
         );
     });
 
+    it("announces nothing if the engine only asks whether a dependency's replacement cascades", async () => {
+        const { inputs, outs } = (await stateOf(program())).get("w-10.0.2.1") ?? assert.fail();
+        let said = "";
+        logInto({ write: (line) => (said += line) });
+        const { changes } = await nodeProvider("worker", new Run()).diff("id", outs, { ...inputs, cluster: UNKNOWN });
+        assert.deepEqual([changes, said], [true, ""]);
+    });
+
     it("states no effect and refuses nothing at the end of a refresh", async () => {
         const [{ inputs, outs } = assert.fail()] = (await stateOf(program(lone, null))).values();
         let said = "";
