@@ -128,6 +128,17 @@ describe("the offline preview", () => {
         assert.doesNotMatch(await edit(program(), program({}, { hosts: ["10.0.2.9"] })), /warning/);
     });
 
+    it("stores the manifest with the controllers and eight workers, which suffices for a large pool", async () => {
+        const hosts = Array.from({ length: 20 }, (_, index) => `10.0.2.${index + 1}`);
+        const state = await stateOf(program({}, { hosts }));
+        assert.equal([...state.values()].filter(({ inputs }) => STORED_MANIFEST in inputs).length, 3 + 8);
+        const said = await preview(state, program({}, { hosts: hosts.slice(10) }));
+        assert.match(
+            said,
+            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED\n$/,
+        );
+    });
+
     it("reports no departure for a renamed pool, and warns only if no alias links it to the state", async () => {
         const state = await stateOf(program());
         assert.match(
