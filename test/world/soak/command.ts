@@ -27,6 +27,7 @@ export class Command {
     readonly end: Promise<void>;
     stop: () => void = () => undefined;
     isKilled = false;
+    private planning: Promise<unknown> = Promise.resolve();
 
     constructor(
         edits: readonly Edit[],
@@ -40,6 +41,13 @@ export class Command {
         return this.options.targets?.includes(name) ?? true;
     }
 
+    /** The engine checks and diffs one resource at a time, while the steps of others run. Returns undefined once the run is aborted. */
+    inTurn<T>(plan: () => Promise<T>): Promise<T | undefined> {
+        const result = this.planning.then(() => (this.isAborted ? undefined : plan()));
+        this.planning = result;
+        return result;
+    }
+
     get failures(): Outcome[] {
         return this.outcomes.filter(({ error }) => error !== undefined);
     }
@@ -47,6 +55,8 @@ export class Command {
     /** The engine lets running steps finish and starts no new ones. `--continue-on-error` does not cover `check` and `diff`. */
     get isAborted(): boolean {
         const { continueOnError = false } = this.options;
-        return this.failures.some(({ what }) => !continueOnError || what === "check" || what === "diff");
+        return (
+            this.isKilled || this.failures.some(({ what }) => !continueOnError || what === "check" || what === "diff")
+        );
     }
 }

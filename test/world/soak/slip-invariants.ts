@@ -71,7 +71,11 @@ export class SlipInvariants {
 
     private checkUnavailable(): void {
         const { maxUnavailable = Infinity, pool } = this.text;
-        const out = pool.hosts.map(([, machine]) => machine).filter((machine) => !this.isHealthy(machine));
+        const out = pool.hosts
+            .map(([, machine]) => machine)
+            // In place, a worker that an earlier run left out can only be repaired after those ahead of it.
+            .filter((machine) => pool.strategy !== "in-place" || this.established.has(machine))
+            .filter((machine) => !this.isHealthy(machine));
         if (out.length > maxUnavailable)
             this.violations.push(`${out.join(", ")} were out at once with maxUnavailable: ${maxUnavailable}`);
     }

@@ -54,10 +54,14 @@ export class Stack {
                 if (!command.isTargeted(name)) continue;
                 const dependsOn = options.dependencies?.get(name) ?? [];
                 const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(async (results) => {
-                    if (command.isAborted) return false;
                     // A resource whose dependency failed is still checked and diffed; only its steps are skipped.
-                    const plan = await this.plan(command, name, this.withTicket(args), dependsOn);
-                    return plan !== undefined && results.every(Boolean) && this.apply(command, name, plan);
+                    const plan = await command.inTurn(() => this.plan(command, name, this.withTicket(args), dependsOn));
+                    return (
+                        plan !== undefined &&
+                        results.every(Boolean) &&
+                        !command.isAborted &&
+                        this.apply(command, name, plan)
+                    );
                 });
                 steps.set(name, step);
             }
@@ -151,21 +155,16 @@ export class Stack {
     }
 
     private async apply(command: Command, node: string, { goal, action }: Plan): Promise<boolean> {
-        if (command.isAborted) return false;
         const provider = providerOf(command, node, goal.inputs);
         const kept = this.state.get(node);
-        if (kept === undefined || action === "create") {
-            return this.step(command, { node, what: "create", goal }, async () => ({
-                ...goal,
-                ...(await provider.create(goal.inputs)),
-            }));
-        }
+        const create = async (): Promise<Kept> => ({ ...goal, ...(await provider.create(goal.inputs)) });
+        if (kept === undefined || action === "create")
+            return this.step(command, { node, what: "create", goal }, create);
         if (action === "delete and create") {
             if (kept.isPendingReplacement !== true && !(await this.remove(command, node, kept))) return false;
-            this.state.delete(node);
-            const isCreated = await this.apply(command, node, { goal, action: "create" });
-            if (!this.state.has(node)) this.state.set(node, { ...kept, isPendingReplacement: true });
-            return isCreated;
+            const before = { ...kept, isPendingReplacement: true };
+            this.state.set(node, before);
+            return !command.isAborted && this.step(command, { node, what: "create", before, goal }, create);
         }
         if (action === "none") {
             this.state.set(node, { ...kept, ...goal });
@@ -235,7 +234,7 @@ export class Stack {
             return;
         }
         const current = this.state.get(node);
-        if (what === "create" && current !== undefined) this.replaced.set(current, node);
+        if (what === "create" && current !== undefined && current !== before) this.replaced.set(current, node);
         if (after === undefined) this.state.delete(node);
         else this.state.set(node, after);
     }
