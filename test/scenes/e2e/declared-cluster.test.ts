@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
-import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type MakeMachine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import {
     adopt,
     BALANCED,
@@ -19,6 +20,17 @@ const THREE = ["c1", "c2", "c3"];
 const CONTINUE = { continueOnError: true };
 /** What the simulation reports of a cluster that was destroyed on purpose. */
 const DESTROYED = /no quorum|member c1 .* is a ghost/;
+
+/** Stands in for a machine that a new image replaces. */
+class Disk extends pulumi.dynamic.Resource {
+    constructor(name: string, image: string, opts: pulumi.CustomResourceOptions) {
+        const provider: pulumi.dynamic.ResourceProvider<{ image: string }> = {
+            create: (inputs) => Promise.resolve({ id: inputs.image, outs: inputs }),
+            diff: (id, _olds, news) => Promise.resolve({ changes: id !== news.image, replaces: ["image"] }),
+        };
+        super(provider, name, { image }, opts);
+    }
+}
 
 describeEngine(
     'a cluster with onDestroy: "reset"',
@@ -47,6 +59,20 @@ describeEngine(
 
             const blankHost = programOf(scene, { controllers: ["c2"], plane: RESET });
             assert.match(await refusalOf(scene, () => engine.up(blankHost, CONTINUE)), /it stays in the cluster/);
+            assert.deepEqual(installed(scene), ["c1"]);
+        });
+
+        it("survives the delete-first replacement of its only machine, which precedes the node's check @long", async () => {
+            const scene = await start([], BALANCED);
+            const onImage = (image: string) => {
+                const machine: MakeMachine = (name, options) => ({ triggers: [new Disk(name, image, options).id] });
+                return { controllers: ["c1"], plane: { ...RESET, strategy: "in-place", machine } } as const;
+            };
+            await adopt(scene, onImage("old"));
+            const program = programOf(scene, onImage("new"));
+            assert.match(await refusalOf(scene, () => scene.engine.preview(program)), /erases the only controller/);
+            assert.match(await refusalOf(scene, () => scene.engine.up(program)), /the program only replaces it/);
+            assert.deepEqual(await scene.engine.preview(programOf(scene, onImage("old"))), { same: 4 });
             assert.deepEqual(installed(scene), ["c1"]);
         });
 
