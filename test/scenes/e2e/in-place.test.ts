@@ -75,7 +75,7 @@ describeEngine("a role or a data directory that changed", (start) => {
         const changed = different(scene, moved, moved);
         // The controller's create fails after its first change, the worker's before it.
         sim.find("c2").failing.set("install-service", "no space left on device");
-        const impossible = different(scene, moved, { ...moved, preflight: { ...PREFLIGHT, minCpus: 1000 } });
+        const impossible = different(scene, moved, { ...moved, hooks: { beforeAdd: ["exit 3"] } });
         await assert.rejects(engine.up(impossible, { continueOnError: true }), /no space left on device/);
         assert.deepEqual(scene.sim.memberNames(), ["c1"]);
         assert.deepEqual(await oldHalves(engine), ["w1"]);
