@@ -34,6 +34,12 @@ export interface GetKubeconfigArgs extends LookArgs {
      */
     server?: pulumi.Input<string>;
     /**
+     * Point at the first usable controller if the first of `cluster.controllers` is not usable. The kubeconfig then changes, so
+     * set `clusterIdentifier` on the Kubernetes provider first, or it can replace everything it deployed. Has no effect with
+     * `server` or an external address. Default false, which only warns.
+     */
+    failover?: pulumi.Input<boolean>;
+    /**
      * User name to issue a client certificate for. The certificate cannot be revoked; RBAC determines its permissions.
      * Default: the k0s admin, with full access.
      */
@@ -75,7 +81,8 @@ export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterRep
 
 /**
  * Returns a kubeconfig as a secret, for `@pulumi/kubernetes` or kubectl. It is identical across runs until its
- * certificate is renewed. In a preview it is unknown if an argument is unknown, if the controllers or the
+ * certificate is renewed or its server changes. Set `clusterIdentifier` on the Kubernetes provider, or such a change can
+ * replace everything it deployed. In a preview it is unknown if an argument is unknown, if the controllers or the
  * certificate have yet to be created or, with a warning, if no controller is reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
@@ -103,7 +110,8 @@ async function kubeconfigOf(args: object): Promise<string> {
     const name = "getKubeconfig";
     if (isMocked()) return ((await mocked(name, args)) as { readonly kubeconfig: string }).kubeconfig;
     const inspect = load();
-    const asker = { ...askerNamed(name), onlyLook: sdk.runtime.isDryRun() };
+    const warn = (line: string): void => void sdk.log.warn(line);
+    const asker = { ...askerNamed(name), warn, onlyLook: sdk.runtime.isDryRun() };
     const find = async (): Promise<string | undefined> =>
         inspect.kubeconfigOf(inspect.kubeconfigInputs(args as Bag), asker);
     return (await shownPlainly(find)) ?? UNKNOWN;

@@ -8,6 +8,7 @@ const controlPlane = new MkeControlPlane("controller", {
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,
+    kubeconfigFailover: true,
     k0s: { version: "v1.36.3+k0s.2" },
 });
 const { cluster, kubeconfig } = controlPlane;
@@ -15,6 +16,7 @@ const workers = new MkeWorkerPool("worker", { cluster, connection, hosts: ["10.7
 
 const provider = new kubernetes.Provider("cluster", {
     kubeconfig,
+    // Without this, a changed kubeconfig can replace everything that the provider deployed.
     clusterIdentifier: getClusterOutput({ cluster }).id,
 });
 const labels = { app: "hello" };

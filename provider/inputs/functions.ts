@@ -17,6 +17,8 @@ export interface LookInputs {
 export interface KubeconfigInputs extends LookInputs {
     /** URL. */
     readonly server?: string;
+    /** Point at the first usable controller instead of the first listed one. */
+    readonly failover: boolean;
     /** Absent: the admin. */
     readonly user?: string;
     readonly groups: readonly string[];
@@ -47,6 +49,7 @@ const SHAPES = {
     getKubeconfig: object({
         ...look,
         server: { shape: text(server) },
+        failover: { shape: bool, fallback: false },
         user: { shape: text(subject) },
         groups: { shape: list(text(group)), fallback: [] },
         expiresAfter: { shape: number(HOURS), fallback: YEAR },

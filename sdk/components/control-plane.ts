@@ -54,6 +54,12 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
      * deleted from `hosts`. With `onDestroy: "reset"`, `minControllers` defaults to 1, and does not bind `pulumi destroy`.
      */
     cluster?: Partial<ClusterArgs>;
+    /**
+     * Points `kubeconfig` at the first usable controller if the first one is not usable. The kubeconfig then changes, so set
+     * `clusterIdentifier` on the Kubernetes provider first, or it can replace everything it deployed. Has no effect if the
+     * cluster has an external address. Default `false`, which only warns.
+     */
+    kubeconfigFailover?: pulumi.Input<boolean>;
 }
 
 /** The controllers of a cluster, added, replaced and removed in an order that preserves etcd quorum. */
@@ -66,6 +72,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
     readonly members: pulumi.Output<Readonly<Record<string, string>>>;
     /** Drift of all nodes: one sentence per difference, prefixed with the Node name. */
     readonly drift: pulumi.Output<readonly string[]>;
+    private readonly failover: pulumi.Input<boolean> | undefined;
     private admin?: pulumi.Output<string>;
 
     constructor(name: string, args: MkeControlPlaneArgs, opts?: pulumi.ComponentResourceOptions) {
@@ -75,8 +82,18 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // Its nodes inherit these options.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super("mke:index:ControlPlane", name, {}, opts);
-        const { hosts, machine, strategy, onDestroy, bootstrap = false, cluster: _, ...shared } = args;
+        const {
+            hosts,
+            machine,
+            strategy,
+            onDestroy,
+            bootstrap = false,
+            kubeconfigFailover,
+            cluster: _,
+            ...shared
+        } = args;
         requireBoolean(name, bootstrap);
+        this.failover = kubeconfigFailover;
         const inPlace = strategy === "in-place";
         const nodes = new Map<string, MkeControllerNode>();
         // In place they are a chain; else all wait for the first, which is the last to go.
@@ -131,9 +148,15 @@ export class MkeControlPlane extends sdk.ComponentResource {
         if (isEmpty) this.registerOutputs({ confirmed: confirmOtherControllers(this, name, cluster, minControllers) });
     }
 
-    /** Admin kubeconfig, as a secret from `getKubeconfigOutput`. Fetched only if the program reads this property. */
+    /**
+     * Admin kubeconfig, as a secret from `getKubeconfigOutput`. Fetched only if the program reads this property.
+     *
+     * It changes when the first controller's address changes, when its certificate is renewed and on a failover. Set
+     * `clusterIdentifier: getClusterOutput({ cluster }).id` on the Kubernetes provider, or a change can replace everything
+     * that the provider deployed.
+     */
     get kubeconfig(): pulumi.Output<string> {
-        return (this.admin ??= getKubeconfigOutput({ cluster: this.cluster }));
+        return (this.admin ??= getKubeconfigOutput({ cluster: this.cluster, ...defined({ failover: this.failover }) }));
     }
 }
 

@@ -68,6 +68,7 @@ const OWN_FIELDS: Readonly<Record<NodeKind, Fields>> = {
         onDestroy: { shape: plain(oneOf("fail", "reset")) },
         bootstrap: { shape: passes },
         cluster: { shape: clusterSettings },
+        kubeconfigFailover: { shape: unlessPending(bool) },
     },
     worker: {
         maxUnavailable: { shape: unlessPending(maxUnavailable) },

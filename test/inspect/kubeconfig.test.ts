@@ -70,6 +70,46 @@ describe("a kubeconfig of a cluster", () => {
         assert.equal(serverIn(await find({}, true, [blank, "c2"])), "https://10.71.0.9:6443");
     });
 
+    describe("when the first controller is skipped", () => {
+        before(() => void sim.host("unusable", { address: "10.71.0.8" }));
+
+        async function ask(more: Bag, through: readonly string[] = ["unusable", "c2"]) {
+            const controllers = through.map((name) => ({ host: sim.find(name).address }));
+            const inputs = kubeconfigInputs({
+                cluster: { controllers },
+                connection: sim.connectionArgs("c1"),
+                ...more,
+            });
+            const warnings: string[] = [];
+            const warn = (line: string): void => void warnings.push(line);
+            const text = await kubeconfigOf(inputs, { name: "test", tell: () => undefined, warn, onlyLook: true });
+            return { text, server: serverIn(text), warnings };
+        }
+
+        it("keeps the server and warns", async () => {
+            const { server, warnings } = await ask({});
+            assert.equal(server, "https://10.71.0.8:6443");
+            assert.equal(warnings.length, 1);
+            assert.match(warnings[0] ?? "", /^test: .*10\.71\.0\.8.*10\.71\.0\.12.*`failover`.*`clusterIdentifier`/);
+        });
+
+        it("points at the first usable controller with failover", async () => {
+            const { server, warnings } = await ask({ failover: true });
+            assert.deepEqual([server, warnings], ["https://10.71.0.12:6443", []]);
+        });
+
+        it("keeps an explicit server without a warning", async () => {
+            const { server, warnings } = await ask({ failover: true, server: "https://api.example.com" });
+            assert.deepEqual([server, warnings], ["https://api.example.com", []]);
+        });
+
+        it("has the default text again once the first controller is usable", async () => {
+            const usual = await ask({}, ["c1", "c2"]);
+            assert.deepEqual(usual.warnings, []);
+            assert.deepEqual(await ask({ failover: true }, ["c1", "c2"]), usual);
+        });
+    });
+
     it("has a certificate of its own for each user, set of groups and life, which is made once and only in an up", async () => {
         const alice = { user: "alice", groups: ["ops", "dev"], expiresAfter: 48 };
         const began = sim.events.length;

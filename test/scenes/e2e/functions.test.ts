@@ -11,7 +11,7 @@ describeEngine("the program of docs/functions.md", (start) => {
     it("hands over one and the same kubeconfig in every run, and goes on in a preview where nobody can be asked", async () => {
         const { sim, engine } = await start([]);
         const c1 = sim.find("c1");
-        await engine.configure({ "mke:controller": c1.address, "mke:privateKey": sim.privateKey });
+        await engine.configure({ "mke:controllers": c1.address, "mke:privateKey": sim.privateKey });
         // The simulated hosts are behind a bastion.
         const way = { cluster: { controllers: [c1.address], connection: sim.connectionArgs("c1") }, timeout: 600 };
         const through = {

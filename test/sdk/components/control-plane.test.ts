@@ -163,6 +163,23 @@ describe("a control plane", () => {
         assert.equal(await pulumi.isSecret(plane.kubeconfig), true);
     });
 
+    it("passes kubeconfigFailover to getKubeconfig and not to its nodes", async () => {
+        const nodeInputs: string[] = [];
+        const mocks: pulumi.runtime.Mocks = {
+            newResource: ({ name, inputs }) => {
+                nodeInputs.push(...Object.keys(inputs as object));
+                return { id: name, state: inputs as object };
+            },
+            call: ({ inputs }) => ({ kubeconfig: String((inputs as { failover?: boolean }).failover) }),
+        };
+        void pulumi.runtime.setMocks(mocks, "mke", "test", false);
+        const plane = await made({ hosts: HOSTS, kubeconfigFailover: true });
+        assert.equal(await known(plane.kubeconfig), "true");
+        assert.ok(nodeInputs.includes("host") && !nodeInputs.includes("kubeconfigFailover"));
+        const invalid = { hosts: HOSTS, kubeconfigFailover: "yes" as never };
+        assert.throws(() => new MkeControlPlane("d", invalid), /`kubeconfigFailover` must be/);
+    });
+
     it("lets workers wait until all of it is there, and keeps its limit and its keys to itself", async () => {
         const { cluster } = await made({ hosts: HOSTS, connection: { privateKey: "k" } });
         assert.equal(await pulumi.isSecret(cluster), true);
