@@ -86,6 +86,8 @@ function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout
             "grpc.initial_reconnect_backoff_ms": 100,
             "grpc.max_reconnect_backoff_ms": 1000,
             "grpc.enable_retries": 0,
+            // gRPC would otherwise ask the proxy in https_proxy for the loopback end of the tunnel.
+            "grpc.enable_http_proxy": 0,
         },
     };
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server } from "node:net";
 import { promisify } from "node:util";
 import { after, afterEach, before, describe, it } from "mocha";
 import { connectEtcd, openEtcd } from "../../../provider/adapters/etcd/client";
@@ -11,6 +13,7 @@ import { loopbackHost } from "../../world/support/loopback-host";
 import { TestCa } from "../../world/support/pki";
 import { freePort } from "../../world/support/program";
 import { skipWithout } from "../../world/support/real-parts";
+import { withEnvironment } from "../../world/support/ssh-agent";
 
 const NO_MEMBER = 0x1234n;
 
@@ -42,6 +45,35 @@ describe("etcd that cannot be reached", () => {
 });
 
 describe("a connection to etcd", () => {
+    it("does not go through the proxy in the operator's environment", async () => {
+        const ca = await TestCa.create();
+        const { cert, key } = await ca.issue("CN=client");
+        const credentials = { ca: Buffer.from(ca.cert), cert: Buffer.from(cert), key: Buffer.from(key) };
+        const reached = new Set<string>();
+        const listen = async (name: string): Promise<Server> => {
+            const server = createServer((socket) => {
+                reached.add(name);
+                socket.destroy();
+            });
+            await once(server.listen(0, "127.0.0.1"), "listening");
+            return server;
+        };
+        const portOf = (server: Server): number => (server.address() as AddressInfo).port;
+        const [proxy, target] = [await listen("proxy"), await listen("etcd")];
+        const url = `http://127.0.0.1:${portOf(proxy)}`;
+        try {
+            await withEnvironment({ https_proxy: url, grpc_proxy: url, no_proxy: "", no_grpc_proxy: "" }, async () => {
+                const server = { host: "127.0.0.1", port: portOf(target) };
+                const etcd = await openEtcd(loopbackHost({}), credentials, { server, timeout: 60_000 });
+                await assert.rejects(etcd.members(), ConnectionError).finally(() => etcd.close());
+            });
+        } finally {
+            proxy.close();
+            target.close();
+        }
+        assert.deepEqual([...reached], ["etcd"]);
+    });
+
     it("makes Node print no warning about a server name that is an address", async () => {
         const ca = await TestCa.create();
         const program = `
