@@ -31,7 +31,10 @@ interface LoginArgs {
      * Set to `"any"` to turn host key verification off: any key is accepted, none is pinned, and known_hosts is ignored.
      */
     hostKey?: Input<string>;
-    /** Number of times to retry a failed connection attempt; -1 retries until `timeouts.connect` expires. Default: 10. */
+    /**
+     * Number of times to retry a failed connection attempt; -1 retries until `timeouts.connect` expires. With -1 and no `password`,
+     * a rejected key is retried too at first contact, because a new machine may not have installed it yet. Default: 10.
+     */
     dialErrorLimit?: Input<number>;
     /** Timeout of one connection attempt in seconds; 0 allows up to 120. Default: 15. */
     perDialTimeout?: Input<number>;

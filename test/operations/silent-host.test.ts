@@ -60,7 +60,12 @@ describe("a bastion that waits for a host until the time is over", () => {
         const login = { user: "root", port: 22, perDialTimeout: 0, dialErrorLimit: 0, password: "word" };
         const waiting = (): Promise<never> => Promise.reject(late);
         const route = await resolveRoute("10.0.0.1", login, waiting, Deadline.after(50));
-        const dialling = dial({ host: "10.0.0.1", bound: undefined }, route, Deadline.after(50));
+        const dialling = dial(
+            { host: "10.0.0.1", bound: undefined, isFirstContact: true },
+            route,
+            Deadline.after(50),
+            () => undefined,
+        );
         await assert.rejects(
             dialling,
             (error: Error) => error instanceof ConnectionError && /in time/.test(error.message),

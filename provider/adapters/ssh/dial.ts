@@ -16,6 +16,7 @@ import {
     type ExpectedHostKey,
 } from "./host-key";
 import { Failure, type Limit, noWayAdvice } from "./failure";
+import { awaitsKey, LATE_KEY_PAUSE, LateKeyError } from "./late-key";
 import { type Bound, movedAway, type Origin, originOf } from "./origin";
 import type { Route } from "./route";
 
@@ -41,28 +42,46 @@ export interface DialedConnection {
 export interface DialTarget {
     readonly host: string;
     readonly bound: Bound | undefined;
+    /** No host key is pinned, and no login to the host has succeeded in this process. */
+    readonly isFirstContact: boolean;
 }
 
 /**
  * Dials until it works, `dialErrorLimit` is passed or the deadline comes. Wrong credentials, a wrong host key and a
- * ConnectionError that says so are reported at once. Throws ConnectionError, HostKeyError, OtherMachineError, InputError.
+ * ConnectionError that says so are reported at once, except for a key that may be installed later, which `onLateKey` receives.
+ * Throws ConnectionError, HostKeyError, OtherMachineError, InputError.
  */
-export async function dial(target: DialTarget, route: Route, deadline: Deadline): Promise<DialedConnection> {
+export async function dial(
+    target: DialTarget,
+    route: Route,
+    deadline: Deadline,
+    onLateKey: (rejection: LateKeyError) => void,
+): Promise<DialedConnection> {
     const { host, bound } = target;
     const { login } = route;
     const expected = bound?.hostKey ?? expectedBy(login, host);
     let pause = FIRST_PAUSE;
+    let rejection: LateKeyError | undefined;
     for (let failures = 1; ; failures += 1) {
         try {
             return await dialWithAnyKey(target, route, expected, deadline);
         } catch (error) {
-            if (!(error instanceof MkeError) || !error.retryable) throw error;
+            if (!(error instanceof MkeError)) throw error;
+            // The rejection may be the bastion's, which had only the time of one attempt.
+            if (error instanceof LateKeyError && login.dialErrorLimit < 0) {
+                rejection = error;
+                pause = LATE_KEY_PAUSE;
+                onLateKey(error);
+            } else if (!error.retryable) throw error;
             const limitReached = login.dialErrorLimit >= 0 && failures > login.dialErrorLimit;
             if (limitReached || deadline.remaining <= pause) {
-                throw afterAttempts(error, failures, {
-                    port: login.port,
-                    input: limitReached ? "connection.dialErrorLimit" : deadline.input,
-                });
+                throw (
+                    rejection ??
+                    afterAttempts(error, failures, {
+                        port: login.port,
+                        input: limitReached ? "connection.dialErrorLimit" : deadline.input,
+                    })
+                );
             }
             deadline.tell(error.message);
         }
@@ -124,7 +143,8 @@ class Attempt {
         private readonly expected: ExpectedHostKey | undefined,
         private readonly types: readonly string[],
     ) {
-        this.failure = new Failure(target.host, route.login, route.credentials);
+        const { login, credentials } = route;
+        this.failure = new Failure(target.host, login, credentials, awaitsKey(login, target.isFirstContact));
     }
 
     async run(deadline: Deadline): Promise<DialedConnection> {

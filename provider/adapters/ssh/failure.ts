@@ -1,6 +1,7 @@
 import { ConnectionError, type ErrorDetails, InputError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
 import { AGENT, type Credentials, KEY_VARIABLE } from "./credentials";
+import { LateKeyError } from "./late-key";
 import { Offers } from "./offers";
 import { ProxyError } from "./openssh/proxy";
 import { Questions } from "./questions";
@@ -31,6 +32,7 @@ export class Failure {
         private readonly host: string,
         private readonly login: Route["login"],
         private readonly credentials: Credentials,
+        private readonly awaitsKey: boolean,
     ) {
         this.questions = new Questions(login.password);
     }
@@ -106,12 +108,16 @@ export class Failure {
         const asked =
             open === undefined ? "" : `; the server also prompted "${open}", which cannot be answered automatically`;
         const agent = ways.includes(AGENT) ? " Certificates and FIDO keys in an agent are not supported." : "";
-        return this.for(`authentication failed for user ${this.login.user} (tried: ${ways.join(", ")})${asked}`, {
-            advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED}`,
-            output: skipped.length === 0 ? undefined : skipped.join("\n"),
-            retryable: false,
-            cause,
-        });
+        const error = this.for(
+            `authentication failed for user ${this.login.user} (tried: ${ways.join(", ")})${asked}`,
+            {
+                advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED}`,
+                output: skipped.length === 0 ? undefined : skipped.join("\n"),
+                retryable: false,
+                cause,
+            },
+        );
+        return this.awaitsKey ? new LateKeyError(error.details) : error;
     }
 
     /** It will be the same the next time. */

@@ -5,6 +5,7 @@ import { DEFAULT_LOGIN } from "../../model/ssh-login";
 import type { Login } from "./credentials";
 import { dial } from "./dial";
 import { noWayAdvice } from "./failure";
+import { LateKeyError } from "./late-key";
 import { type Bound, originKey } from "./origin";
 import type { Queue } from "../../basics/queue";
 import { type OpenStream, resolveRoute } from "./route";
@@ -32,6 +33,9 @@ export class SharedConnections {
     private readonly dialling = new Map<string, Promise<SshSession>>();
     /** Of the dialling that goes on. */
     private lastFailure: string | undefined;
+    /** Set while the dialling waits for a key to be installed. */
+    private rejection: LateKeyError | undefined;
+    private hasLoggedIn = false;
     private resolvedPort: number | undefined;
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
     private readonly keepers = new Set<object>();
@@ -58,7 +62,7 @@ export class SharedConnections {
                 return await before(deadline, dialling, () => this.gaveUp(deadline));
             } catch (error) {
                 // Somebody with less time dialled: try with ours.
-                const retryable = error instanceof MkeError && error.retryable;
+                const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
                 if (own || !retryable || deadline.expired) throw error;
             }
         }
@@ -115,7 +119,9 @@ export class SharedConnections {
             });
             const route = await resolveRoute(host, login, open, deadline);
             this.resolvedPort = route.login.port;
-            const dialed = await dial({ host, bound }, route, heard);
+            const target = { host, bound, isFirstContact: bound === undefined && !this.hasLoggedIn };
+            const dialed = await dial(target, route, heard, (rejection) => (this.rejection = rejection));
+            this.hasLoggedIn = true;
             this.lastFailure = undefined;
             const session: SshSession = new SshSession(host, dialed, {
                 onBusy: () => this.busy(session),
@@ -126,6 +132,7 @@ export class SharedConnections {
             this.idle(session);
             return session;
         } finally {
+            this.rejection = undefined;
             leave();
         }
     }
@@ -154,6 +161,7 @@ export class SharedConnections {
     }
 
     private gaveUp({ input }: Deadline): ConnectionError {
+        if (this.rejection !== undefined) return this.rejection;
         const port = this.resolvedPort ?? this.way.login.port ?? DEFAULT_LOGIN.port;
         const why = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);
         return new ConnectionError({

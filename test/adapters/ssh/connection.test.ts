@@ -137,7 +137,7 @@ describe("SSH connections to a real sshd", () => {
     it("tell a refused login also where the server hangs up before all keys of an agent were tried", async () => {
         const agent = await TestAgent.start(...Array.from({ length: 7 }, newSshKey));
         try {
-            const refused = fingerprint({ privateKey: newSshKey(), agentSocketPath: agent.socket, dialErrorLimit: -1 });
+            const refused = fingerprint({ privateKey: newSshKey(), agentSocketPath: agent.socket });
             await assert.rejects(refused, (error: Error) => {
                 assert.ok(error instanceof ConnectionError);
                 assert.equal(error.retryable, false);
@@ -190,7 +190,9 @@ describe("SSH connections to a real sshd", () => {
     it("are tried until the host answers, where the limit allows", async () => {
         const port = await freePort();
         const own = new SshPool();
-        const connecting = own.endpoint(HOST, sshd.connection({ port, dialErrorLimit: -1 })).hostKeyFingerprint(soon());
+        // With a password, the rejected login is not retried.
+        const login = sshd.connection({ port, dialErrorLimit: -1, password: "wrong" });
+        const connecting = own.endpoint(HOST, login).hostKeyFingerprint(soon());
         // The late server has its own authorized keys: being refused by it proves that it was reached.
         const refused = assert.rejects(connecting, /authentication failed for user root/);
         const late = await TestSshd.start({ config: [`Port ${port}`, "ListenAddress 127.0.0.1"] });

@@ -1,0 +1,21 @@
+/** On a new machine, sshd can respond before the first-boot agent has installed the authorized key. */
+import { ConnectionError, type ErrorDetails } from "../../basics/errors";
+import type { Login } from "./credentials";
+
+/** Milliseconds between rejected logins. A faster rate would accumulate sshd's PerSourcePenalties, which are 5 s per failure. */
+export const LATE_KEY_PAUSE = 5_000;
+
+/**
+ * A rejected login that dialling may repeat. For all other callers it is not retryable, like any rejected login: the host
+ * responded, so it must not count as dead (safety.md 25).
+ */
+export class LateKeyError extends ConnectionError {
+    constructor(details: ErrorDetails) {
+        super({ ...details, retryable: false });
+    }
+}
+
+/** A login with a password is never repeated, because that can lock the account. */
+export function awaitsKey({ dialErrorLimit, password }: Login, isFirstContact: boolean): boolean {
+    return isFirstContact && dialErrorLimit < 0 && password === undefined;
+}
