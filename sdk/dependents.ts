@@ -14,7 +14,7 @@ import { sdk } from "./program-sdk";
 /** What checking a host and copying k0s to it needs. */
 const CARRIED = [
     ...(["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "registry", "upgrade"] as const),
-    ...(["installFlags", "k0sConfig", "hooks", "adopt", "preflight", "timeouts"] as const),
+    ...(["installFlags", "k0sConfig", "environment", "hooks", "adopt", "preflight", "timeouts"] as const),
 ];
 
 /** Inputs that themselves wait for the control plane never resolve in time, and the SDK cannot tell which those are. */

@@ -2,6 +2,7 @@ import type { Duplex, Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
+import type { HttpProxy } from "../../model/proxy";
 import type { HostMaterial, OwnedPath } from "./material";
 import type { MachineIdentity } from "./machine";
 import type { ResetReport } from "./reset-report";
@@ -81,8 +82,14 @@ export interface Host extends HostView {
     ): Promise<string>;
     /** The same with an executable (0755), for root. */
     putExecutable(path: string, content: Readable, expected: ExpectedContent, deadline: Deadline): Promise<void>;
-    /** The host fetches it itself (curl or wget), checks sha256 (hex) if given, 0755, renames. */
-    downloadExecutable(url: string, path: string, sha256: string | undefined, deadline: Deadline): Promise<void>;
+    /** The host fetches it itself (curl or wget), checks sha256 (hex) if given, 0755, renames. Retries transient failures. */
+    downloadExecutable(
+        url: string,
+        path: string,
+        sha256: string | undefined,
+        deadline: Deadline,
+        proxy?: HttpProxy,
+    ): Promise<void>;
     /** Renames `staged` to `path`, and keeps the replaced binary as `previous` unless that exists. */
     swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void>;
 

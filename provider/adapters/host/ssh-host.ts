@@ -4,6 +4,7 @@ import { InputError, messageOf } from "../../basics/errors";
 import type { HostMarker } from "../../model/host";
 import { MARKER_PATH } from "./probe";
 import type { NodeKind } from "../../model/inputs";
+import type { HttpProxy } from "../../model/proxy";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { backupValues, parseBackupAnswer } from "./backup-answer";
 import type {
@@ -126,9 +127,20 @@ class SshHost extends SshView implements Host {
         }
     }
 
-    async downloadExecutable(url: string, path: string, sha256: string | undefined, deadline: Deadline): Promise<void> {
+    async downloadExecutable(
+        url: string,
+        path: string,
+        sha256: string | undefined,
+        deadline: Deadline,
+        proxy?: HttpProxy,
+    ): Promise<void> {
         if (/[\n\r]/.test(url)) throw new InputError({ stage: "downloading", what: "the URL contains a line break" });
-        const values = { URL: url, FILE: path, SHA256: sha256?.toLowerCase() ?? "" };
+        const values = {
+            URL: url,
+            FILE: path,
+            SHA256: sha256?.toLowerCase() ?? "",
+            ...(proxy && { PROXY_HTTP: proxy.http, PROXY_HTTPS: proxy.https, PROXY_EXCEPT: proxy.except }),
+        };
         await this.change("download", values, `downloading ${path}`, "failed", deadline);
     }
 

@@ -2,6 +2,7 @@
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
+import { hasProxyCredentials } from "../../model/proxy";
 import { hasCredentials } from "../../model/secrets";
 import { upgradeTarget } from "../../model/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
@@ -11,9 +12,10 @@ import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
 /** The host key that is pinned in a node's state is not available to other nodes, so an impostor would receive these secrets. */
-export function needsPinnedHostKey({ connection, k0s }: NodeInputs): boolean {
+export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs): boolean {
     const { hostKey, password, sudoPassword } = connection;
-    return hostKey === undefined && ((password ?? sudoPassword) !== undefined || hasCredentials(k0s.downloadUrl ?? ""));
+    const hasSecretUrl = hasCredentials(k0s.downloadUrl ?? "") || hasProxyCredentials(environment);
+    return hostKey === undefined && ((password ?? sudoPassword) !== undefined || hasSecretUrl);
 }
 
 export interface Skipped {

@@ -1,11 +1,13 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import type { Host } from "../../adapters/host";
+import type { NodeInputs } from "../../model/inputs";
+import { proxyIn } from "../../model/proxy";
 
 const RELEASES = "https://github.com/k0sproject/k0s/releases/download";
 const ADVICE =
-    "Check that `k0s.version` is a k0s release and that the host can reach github.com, or specify `k0s.downloadUrl`, " +
-    "`k0s.localPath` or `k0s.ociArtifact`.";
+    "Check that `k0s.version` is a k0s release and that the host can reach github.com, if necessary through `HTTPS_PROXY` " +
+    "in `environment`, or specify `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact`.";
 
 export interface ReleaseUrls {
     /** The binary's name in the list of checksums. */
@@ -20,9 +22,15 @@ export function releaseUrls(version: string, arch: string, releases: string = RE
     return { asset, binary: `${directory}/${encodeURIComponent(asset)}`, checksums: `${directory}/sha256sums.txt` };
 }
 
+interface Downloader {
+    readonly target: Host;
+    readonly hostFacts: { readonly arch: string };
+    readonly inputs: Pick<NodeInputs, "environment">;
+}
+
 /** The host downloads an official k0s release. `path` is written only if the binary matches the release's published checksum. */
 export async function downloadRelease(
-    { target, hostFacts }: { readonly target: Host; readonly hostFacts: { readonly arch: string } },
+    { target, hostFacts, inputs }: Downloader,
     version: string,
     path: string,
     deadline: Deadline,
@@ -31,7 +39,7 @@ export async function downloadRelease(
     const { asset, binary, checksums } = releaseUrls(version, hostFacts.arch, releases);
     const failure = { stage: `downloading k0s ${version}`, host: target.address, advice: ADVICE };
     const download = (url: string, to: string, sha256?: string): Promise<void> =>
-        target.downloadExecutable(url, to, sha256, deadline).catch((error: unknown) => {
+        target.downloadExecutable(url, to, sha256, deadline, proxyIn(inputs.environment)).catch((error: unknown) => {
             if (!(error instanceof CommandError)) throw error;
             throw new CommandError({ ...error.details, ...failure, what: `cannot download ${url}` });
         });

@@ -6,6 +6,7 @@ import { defined } from "../../basics/defined";
 import { CommandError, RefusedError } from "../../basics/errors";
 import { copyLent } from "../../cluster/lent-file";
 import type { NodeInputs } from "../../model/inputs";
+import { proxyIn } from "../../model/proxy";
 import type { HostOperation, Machine } from "../operation";
 import { openRegistry, type RegistryUser } from "../mke/registry-access";
 import { nothingToDo, type Outcome, stage } from "../stage";
@@ -81,7 +82,13 @@ export async function putBinary(
     const { localPath, downloadUrl, ociArtifact, sha256 } = operation.inputs.k0s;
     if (localPath !== undefined) return putLocalFile(operation, localPath, path, deadline);
     if (downloadUrl !== undefined) {
-        await operation.target.downloadExecutable(downloadUrl, path, sha256, deadline);
+        await operation.target.downloadExecutable(
+            downloadUrl,
+            path,
+            sha256,
+            deadline,
+            proxyIn(operation.inputs.environment),
+        );
         return "downloaded";
     }
     if (ociArtifact !== undefined) return putArtifact(operation, ociArtifact, path, deadline);

@@ -40,7 +40,7 @@ describeOverSshd("a k0s release on a local server", (scene) => {
             const [next, installed] = [join(directory, "next"), join(directory, "k0s")];
             const download = (arch: string, version = VERSION): Promise<string> =>
                 downloadRelease(
-                    { target: scene.host, hostFacts: { arch } },
+                    { target: scene.host, hostFacts: { arch }, inputs: { environment: {} } },
                     version,
                     next,
                     soon(),

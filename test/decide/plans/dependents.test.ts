@@ -58,6 +58,7 @@ describe("preparing the host of a dependent node", () => {
             { connection: { password: "p" } },
             { connection: { sudoPassword: "p" } },
             { connection: {}, k0s: { downloadUrl: "https://example.com/k0s?signature=s" } },
+            { connection: {}, environment: { HTTPS_PROXY: "user:p@proxy.example:3128" } },
         ];
         for (const more of secrets) {
             assert.equal(needsPinnedHostKey(inputs(more)), true);

@@ -46,6 +46,14 @@ describe("the first node of a control plane", () => {
         assert.deepEqual((await declare({})).carriedBy("cp-a"), [HOSTS.b]);
     });
 
+    it("carries their environment, whose proxy a download needs", async () => {
+        const registered = startMocks();
+        const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
+        await known(new MkeControlPlane("cp", { hosts: HOSTS, environment }).cluster);
+        const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
+        assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["environment"], environment);
+    });
+
     it("carries them as a secret", async () => {
         const registered = startMocks();
         await known(new MkeControlPlane("cp", { hosts: HOSTS }).cluster);

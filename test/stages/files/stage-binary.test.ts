@@ -69,6 +69,25 @@ describe("staging k0s", () => {
         assert.deepEqual(ways(download), [`c3 downloadExecutable ${URL} ${PATH} cafe`]);
     });
 
+    it("gives the download the proxy in `environment`", async () => {
+        let used: string | undefined;
+        const download: Scene = world(
+            { downloadUrl: URL },
+            {
+                target: {
+                    downloadExecutable: (_url, path, _sha256, _deadline, proxy) => {
+                        used = proxy?.https;
+                        download.files.set(path, HELPER_VERSION);
+                        return Promise.resolve();
+                    },
+                },
+            },
+        );
+        Object.assign(download.operation.inputs, { environment: { HTTPS_PROXY: "http://proxy.example:3128" } });
+        await stage(download);
+        assert.equal(used, "http://proxy.example:3128");
+    });
+
     it("copies the helper's own program otherwise, with its size and checksum", async () => {
         const copy = world({});
         await stage(copy);

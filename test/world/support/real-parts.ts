@@ -30,6 +30,7 @@ const PARTS = {
     useradd: [at("/usr/sbin/useradd"), "apt-get install passwd"],
     openssl: [inLabOrPath("openssl"), "apt-get install openssl"],
     curl: [inLabOrPath("curl"), "apt-get install curl"],
+    wget: [inLabOrPath("wget"), "apt-get install wget"],
     script: [inLabOrPath("script"), "apt-get install bsdutils"],
     age: [inLabOrPath("age"), "apt-get install age"],
     chromium: [inLabOrPath("chromium"), "apt-get install chromium"],

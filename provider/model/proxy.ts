@@ -1,0 +1,22 @@
+import type { NodeInputs } from "./inputs";
+
+/** The HTTP proxy of a node. The URLs may contain a password. Unset values are empty. */
+export interface HttpProxy {
+    readonly http: string;
+    readonly https: string;
+    /** Hosts that are reached directly, separated by commas. */
+    readonly except: string;
+}
+
+/** As in Go, and therefore in k0s, an upper-case variable takes precedence. Undefined if no proxy is set. */
+export function proxyIn(environment: NodeInputs["environment"]): HttpProxy | undefined {
+    const read = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
+    const proxy = { http: read("HTTP_PROXY"), https: read("HTTPS_PROXY"), except: read("NO_PROXY") };
+    return proxy.http === "" && proxy.https === "" ? undefined : proxy;
+}
+
+/** A proxy URL needs no scheme, so any `@` counts. */
+export function hasProxyCredentials(environment: NodeInputs["environment"]): boolean {
+    const proxy = proxyIn(environment);
+    return proxy !== undefined && `${proxy.http}${proxy.https}`.includes("@");
+}
