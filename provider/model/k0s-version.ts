@@ -42,6 +42,11 @@ function versionParts(version: string): Record<"core" | "prerelease" | "build", 
     return { core, prerelease, build };
 }
 
+/** Compares major, minor and patch. The kubelet of k0s `v1.36.3+k0s.1` reports `v1.36.3+k0s`. */
+export function isSameKubernetes(one: string, other: string): boolean {
+    return versionParts(one).core === versionParts(other).core;
+}
+
 export function isOlder(one: string, other: string): boolean {
     return compareVersions(one, other) < 0;
 }

@@ -5,6 +5,7 @@ import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
 import { uncordonNode } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { startService } from "../stages/service/install-service";
@@ -15,8 +16,8 @@ import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progres
 
 /** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
-    action === "start" && [startService, waitForService],
-    action === "restart" && [restartForNode, waitForService],
+    action === "start" && [startService, waitForService, waitForKubelet],
+    action === "restart" && [restartForNode, waitForService, waitForKubelet],
     action !== "adopt" && waitForNode,
     hasUnfinishedUpgrade(operation) && completeUpgrade,
     // If k0s was not touched, the kubelet still uses the API server that the probe saw.

@@ -1,5 +1,6 @@
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import type { KnownSettings, OperationRecord } from "../model/host";
+import { nodeNamed } from "../model/named";
 import { checkVersions } from "../stages/checks/check-versions";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { stretchLock } from "../stages/prove-lock";
@@ -10,12 +11,12 @@ import {
     putBack,
     restartReinstalled,
     rewriteService,
-    waitForKubelet,
     writeConfigAgain,
 } from "../stages/service/reinstall-service";
 import { writeEnvironment } from "../stages/service/environment";
 import { foreseeReinstall } from "../stages/service/foresee-reinstall";
 import { restartService } from "../stages/service/install-service";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { changeEntry } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
@@ -39,11 +40,7 @@ export const reinstallNode = pipeline(
             restart && checkOtherControllers,
             step(recordReinstall, record),
             step(writeSettings, plan),
-            restart && [
-                step(restartWith, plan, stopped),
-                operation.kind === "controller" && waitForKubelet,
-                waitForNode,
-            ],
+            restart && [step(restartWith, plan, stopped), step(verifyNodeOrRollBack, plan)],
         ];
         return [
             restart ? around<HostOperation>(whileUnavailable, change) : change,
@@ -95,7 +92,7 @@ const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stop
     const restart = { begun: false };
     const orRollBack = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
-            throw restart.begun ? await rollBack(operation, plan, error) : error;
+            throw restart.begun ? await rollBack(operation, plan, error, WHILE_STARTING) : error;
         });
     return [
         kind === "controller" && stretchLock,
@@ -107,12 +104,47 @@ const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stop
     ];
 });
 
-/** Where k0s did not come up. Answers the error that counts, `cause`, with what has become of the settings. */
-async function rollBack(operation: HostOperation, plan: ReinstallPlan, cause: unknown): Promise<unknown> {
+/** A Node that was NotReady before the restart is no evidence against the new settings, so they stay. */
+const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReinstallPlan) => {
+    const orRollBack = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
+        run().catch(async (error: unknown) => {
+            throw await rollBack(operation, plan, error, AFTER_STARTING);
+        });
+    return [around(orRollBack, waitForRecovery), !wasReady(operation) && waitForNode];
+});
+
+/** `waitForRestarted` has already covered a worker's kubelet. */
+const waitForRecovery = pipeline((operation: HostOperation) => [
+    operation.kind === "controller" && waitForKubelet,
+    wasReady(operation) && waitForNode,
+]);
+
+function wasReady({ clusterFacts, nodeName }: HostOperation): boolean {
+    return nodeNamed(clusterFacts.nodes, nodeName)?.ready === true;
+}
+
+/** What precedes the restart with the old settings, and what proves that they work. */
+type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOperation) => Promise<void>>>;
+
+const WHILE_STARTING: RollbackSteps = { prepare: pipeline(() => []), verify: waitForRestarted };
+
+/** A controller's lock has been shortened again, and must outlast one more restart. */
+const AFTER_STARTING: RollbackSteps = {
+    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && stretchLock),
+    verify: pipeline((_: HostOperation) => [waitForRestarted, waitForRecovery]),
+};
+
+/** Returns `cause`, with advice that reports which settings the node has now. */
+async function rollBack(
+    operation: HostOperation,
+    plan: ReinstallPlan,
+    cause: unknown,
+    steps: RollbackSteps,
+): Promise<unknown> {
     const isItsFault = cause instanceof TimeoutError || cause instanceof CommandError;
     if (plan.back.length === 0 || !isItsFault) return cause;
     try {
-        return withAdvice(cause, await restoreSettings(operation, plan));
+        return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {
         const why = messageOf(error);
         operation.log.line(`the old settings could not be restored: ${why}`, "quiet");
@@ -120,15 +152,16 @@ async function rollBack(operation: HostOperation, plan: ReinstallPlan, cause: un
     }
 }
 
-async function restoreSettings(operation: HostOperation, plan: ReinstallPlan): Promise<string> {
+async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, steps: RollbackSteps): Promise<string> {
     const { log } = operation;
     if (!(await mayGoBack(operation, commandDeadline()))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
         return "It keeps its new settings: k0s is responding, and another restart is unsafe while other etcd members are unhealthy.";
     }
+    await steps.prepare(operation);
     await putBack(operation, plan);
     try {
-        await waitForRestarted(operation);
+        await steps.verify(operation);
     } catch (error) {
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }

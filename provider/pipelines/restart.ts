@@ -1,7 +1,8 @@
 import { shareAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { proveLock, shortenLock } from "../stages/prove-lock";
-import { ownMember, waitForKubelet } from "../stages/service/reinstall-service";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
+import { ownMember } from "../stages/service/reinstall-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { seeServiceUp, waitForService } from "../stages/service/wait-for-service";
 import type { HostOperation } from "../stages/operation";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { hostReportOf } from "../../provider/inspect/host-report";
+import { UPGRADING_ANNOTATION } from "../../provider/model/upgrade";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
@@ -62,6 +63,27 @@ describe("upgrading a node", function () {
         assert.deepEqual((await world.create("w1", target)).outs["drift"], PENDING);
         assert.deepEqual(world.sim.hosts.map(runningVersion), [NEXT_PATCH, K0S_VERSION, K0S_VERSION, K0S_VERSION]);
         world.sim.assertInvariants();
+    });
+
+    it("stops at a worker whose new kubelet never reports, although its Node is still Ready", async () => {
+        world = await World.start(["w1"], 5);
+        const { sim } = world;
+        const target = upgradeTo(sim, NEXT_PATCH);
+        const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);
+        await world.update("c1", c1.id, c1.outs, target);
+        // The kubelet's certificate does not cover the name that it gets at this restart.
+        sim.onEvent(({ what }) => {
+            if (what === "swap-binary") sim.find("w1").hostName = "other";
+        });
+        await assert.rejects(world.update("w1", w1.id, w1.outs, { ...target, timeouts: { ready: 3 } }), {
+            topic: "upgrade-failed",
+            message: /^waiting for kubelet/,
+        });
+        // This annotation holds the other workers back.
+        assert.equal(
+            sim.cluster.store.get(RESOURCES.nodes, "w1")?.metadata.annotations?.[UPGRADING_ANNOTATION],
+            NEXT_PATCH,
+        );
     });
 
     it("announces the API outage of a single controller once", async () => {

@@ -35,10 +35,14 @@ describe("repairing a node", () => {
         ["nothing", ["marking the node"], []],
         ["adopt", ["marking the node"], []],
         ["wait-ready", ["waiting for the Node", "marking the node"], []],
-        ["start", ["starting k0s", "waiting for k0s", "waiting for the Node", "marking the node"], START],
+        [
+            "start",
+            ["starting k0s", "waiting for k0s", "waiting for kubelet", "waiting for the Node", "marking the node"],
+            START,
+        ],
         [
             "restart",
-            ["restarting k0s", "waiting for k0s", "waiting for the Node", "marking the node"],
+            ["restarting k0s", "waiting for k0s", "waiting for kubelet", "waiting for the Node", "marking the node"],
             ["c3 service restart controller"],
         ],
     ];

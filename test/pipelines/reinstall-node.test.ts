@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { Host } from "../../provider/adapters/host";
+import type { Kube } from "../../provider/adapters/kube";
+import { Deadline } from "../../provider/basics/deadline";
 import { CommandError, TimeoutError } from "../../provider/basics/errors";
 import type { HostOperation, Operation } from "../../provider/stages/operation";
 import { reinstallNode } from "../../provider/pipelines/reinstall-node";
 import type { ReinstallPlan } from "../../provider/stages/service/plan-reinstall";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
 import { only } from "../world/support/fake-calls";
-import { type Scene, scene, stagesOf } from "../world/support/fake-operation";
+import { ownServers, type Scene, scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/program";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
@@ -100,6 +102,11 @@ describe("a restart of a worker with other settings", () => {
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1")] }),
             target: target(isNew),
+            kube: {
+                lease: renewedWhile(
+                    async () => (await world.operation.target.reach("", 0, Deadline.afterSeconds(1))) === "open",
+                ),
+            },
         });
         world.files.set(unit, "old");
         return world;
@@ -168,6 +175,51 @@ describe("a restart of a worker with other settings", () => {
         assert.equal(world.files.get(unit), "new");
     });
 });
+
+describe("a settings change that breaks the kubelet of a Ready Node", () => {
+    for (const name of ["w1", "c3"]) {
+        const broken = (fault: "silent" | "NotReady", ready = true): Scene => {
+            const isNew = (): boolean => world.files.get(UNIT) === "new";
+            const world: Scene = scene({
+                name,
+                hostFacts: name === "w1" ? workerHost(name) : controllerHost(name),
+                cluster: cluster({ nodes: [node("c1"), node("c2"), node(name, { ready })] }),
+                kube: {
+                    lease: renewedWhile(async () => fault !== "silent" || !isNew()),
+                    node: async () => node(name, { ready: fault !== "NotReady" || !isNew() }),
+                },
+            });
+            world.files.set(UNIT, "old");
+            ownServers(world);
+            return world;
+        };
+
+        it(`rolls ${name} back if the kubelet listens but does not renew its Lease`, async () => {
+            const world = broken("silent");
+            const message = /not renewing the Lease[^]*restored, and k0s runs with them/;
+            await assert.rejects(reinstallNode(quick(world), plan, { stopped: false }), message);
+            assert.equal(world.files.get(UNIT), "old");
+        });
+
+        it(`rolls ${name} back if its Node stays NotReady, unless it was NotReady before`, async () => {
+            for (const ready of [true, false]) {
+                const world = broken("NotReady", ready);
+                await assert.rejects(reinstallNode(quick(world), plan, { stopped: false }), /is NotReady/);
+                assert.equal(world.files.get(UNIT), ready ? "old" : "new");
+            }
+        });
+    }
+});
+
+function renewedWhile(isAlive: () => Promise<boolean>): Kube["lease"] {
+    const { lease } = scene().operation.held;
+    let renewals = 0;
+    return async (namespace) => {
+        if (namespace !== "kube-node-lease") return lease;
+        if (await isAlive()) renewals += 1;
+        return { ...lease, renewTime: new Date(renewals * 10_000).toISOString() };
+    };
+}
 
 const stuck = new TimeoutError({ stage: "restarting k0s", what: "it did not end" });
 

@@ -2,11 +2,11 @@ import { memberAt } from "../../model/addresses";
 import { etcdElsewhere } from "../../decide/host/directories";
 import { describeHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/plans/restart";
-import { type Deadline, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
-import { type HostOperation, runsWorkloads } from "../operation";
+import type { HostOperation } from "../operation";
 import { proveUnchanged } from "../checks/baseline";
 import { restart, start } from "./install-service";
 import { putContent } from "./file-content";
@@ -15,7 +15,6 @@ import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const RESTARTING = "restarting k0s";
-const KUBELET_PORT = 10250;
 
 export function ownMember({ clusterFacts, peerAddress }: HostOperation): Member | undefined {
     return memberAt(clusterFacts.members, peerAddress);
@@ -125,29 +124,3 @@ export async function mayGoBack(operation: HostOperation, deadline: Deadline): P
     const own = members.find(({ id }) => id === ownMember(operation)?.id);
     return mayRestart(members, own).ok;
 }
-
-/**
- * A Node says Ready for 40 s after its kubelet has gone (observed.md 5), so Ready alone proves nothing after a restart: a kubelet
- * that refuses its arguments never listens.
- */
-export const waitForKubelet = stage(
-    "waiting for kubelet",
-    ({ timeouts }) => timeouts.ready,
-    async (operation: HostOperation, deadline: Deadline) => {
-        if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no kubelet");
-        const { target, cluster, nodeName, kind, peerAddress } = operation;
-        await waitFor<true>({
-            stage: "waiting for kubelet",
-            host: target.address,
-            deadline,
-            look: async () => {
-                const port = (await cluster.kube.node(nodeName))?.kubeletPort ?? KUBELET_PORT;
-                // kubelet's `--address` may be one alone.
-                const answers = ["127.0.0.1", peerAddress].map((address) => target.reach(address, port, deadline));
-                const isOpen = (await Promise.all(answers)).includes("open");
-                return isOpen ? { done: true } : { seen: `nothing listens on port ${port}` };
-            },
-            advice: `The cause is in the journal of k0s${kind}. Correct the settings, then run \`pulumi up\` again.`,
-        });
-    },
-);

@@ -2,7 +2,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import type { Upgrade } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
-import { compareVersions, isBeforeMinor, minorOf } from "../../model/k0s-version";
+import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
 import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
 import { type HostOperation, runsWorkloads, type Operation } from "../operation";
@@ -67,8 +67,7 @@ async function outdatedPart(
         return `the ControlNode does not report ${to}`;
     }
     const kubelet = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;
-    if (kubelet !== undefined && isBeforeMinor(kubelet, minorOf(to)?.minor ?? 0))
-        return `the Node reports kubelet ${kubelet}`;
+    if (kubelet !== undefined && !isSameKubernetes(kubelet, to)) return `the Node reports kubelet ${kubelet}`;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
     if (status.state !== "answers") return `k0s does not respond: ${status.reason}`;
     return status.version === to ? undefined : `k0s ${status.version} is running`;

@@ -1,4 +1,5 @@
 import type { Annotations, Kube, LeaseObject, PodObject } from "../../../provider/adapters/kube";
+import { NODE_LEASES } from "../../../provider/cluster/cluster-view";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
 import { CLUSTER_ID, NOW } from "../../decide/build";
 import { type Calls, recorded } from "./fake-calls";
@@ -24,6 +25,12 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         objects.nodes = objects.nodes.map((node) => (node.name === name ? { ...node, ...change(node) } : node));
     };
     const none = async (): Promise<void> => undefined;
+    let renewals = 0;
+    /** Kubelets are alive: each reading of their Lease finds a later renewal. */
+    const renewed = (lease: LeaseObject): LeaseObject => ({
+        ...lease,
+        renewTime: new Date(Date.parse(lease.renewTime) + renewals++).toISOString(),
+    });
     const own: Kube = {
         clusterId: async () => CLUSTER_ID,
         clusterAnnotations: async () => objects.annotations ?? {},
@@ -70,7 +77,8 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         hasMke: async () => false,
         mke: fakeMke(calls, objects.mke ?? {}),
         certificates: { issue: () => Promise.reject(new Error("this fake signs nothing")) },
-        lease: async () => objects.lease,
+        lease: async (namespace) =>
+            namespace === NODE_LEASES && objects.lease ? renewed(objects.lease) : objects.lease,
         leases: async () => [],
         createLease: async () => undefined,
         replaceLease: async () => undefined,
