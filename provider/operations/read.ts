@@ -2,6 +2,7 @@ import { directoriesToStore } from "../decide/host/layout";
 import { isGone } from "../decide/state/gone";
 import { isOtherMachine } from "../decide/state/identity";
 import { memberOn } from "../decide/state/member-on";
+import { refuseRenamingRestart } from "../decide/state/renamed";
 import { defined } from "../basics/defined";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { LOOK_AGAIN_FOR_LIFE } from "../decide/state/alive";
@@ -69,6 +70,7 @@ async function readThrough(session: Session, id: string, outs: NodeOutputs): Pro
     const isAway = !isHalfMade && isGone({ ...situation, state: knowledge.state });
     if (isAway && !(await isListed(session, situation))) return { done: {} };
     if (host === undefined) return { done: { id, props: withDrift(outs, "unreachable", plan.drift) } };
+    if (plan.action !== "fail" && !isOtherMachine(host, knowledge.state)) warnOfRename(session, host, outs.nodeName);
     tellDifferingFlags(session, host);
     await warnOfMissingDefaults({
         ...session,
@@ -100,6 +102,12 @@ function unseen(
         lookAgain: mayEnd,
         ...(mayEnd && { lookAgainFor: LOOK_AGAIN_FOR_LIFE }),
     };
+}
+
+/** Not drift: no update can repair it, and a working node must not appear in the preview. */
+function warnOfRename({ log }: Session, host: HostFacts, nodeName: string): void {
+    const refusal = refuseRenamingRestart(host, nodeName);
+    if (refusal !== undefined) log.line(`warning: ${refusal.what}. ${refusal.advice ?? ""}`, "quiet");
 }
 
 /** Reported only: which of the two is meant, nobody knows, and every controller would have to be restarted. */

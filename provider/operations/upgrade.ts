@@ -1,4 +1,5 @@
 import { ApiError, ConnectionError } from "../basics/errors";
+import { PLANNING_UPGRADE } from "../decide/plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { WOBBLE_MS } from "../decide/state/cluster-health";
 import { mostAway } from "../decide/state/pool";
@@ -63,7 +64,7 @@ async function checkAndStage(node: Node, olds: NodeOutputs, session: Session): P
     );
     if ("again" in decided) return decided;
     const { plan, situation } = decided;
-    if (plan.kind === "refuse" && plan.topic === "upgrade-refused") return { refused: plan };
+    if (plan.kind === "refuse" && plan.stage === PLANNING_UPGRADE) return { refused: plan };
     if (plan.kind !== "upgrade") return { done: { version: situation.host?.binary?.version } };
     const operation = upgradeOperation(node, olds, { plan, situation }, { session, held: NO_LOCK });
     await prepareUpgrade(operation, plan, plan.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS);

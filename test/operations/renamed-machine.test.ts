@@ -5,7 +5,9 @@ import { RESOURCES } from "../world/sim";
 import { ControllerDaemon } from "../world/sim/k0s/controller";
 import { publishControlNode, publishEtcdMember, publishStatus } from "../world/sim/k0s/controller-objects";
 import { isReady } from "../world/sim/k0s/kubelet";
-import { impatientLocks, World } from "../world/support/interruption";
+import { impatientLocks, linesOf, World } from "../world/support/interruption";
+import { newRun } from "../world/support/provider";
+import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 describe("a machine that was renamed", function () {
     this.timeout("5m");
@@ -38,6 +40,32 @@ describe("a machine that was renamed", function () {
         restart();
         await sim.until("the Node is Ready", isNodeReady);
         assert.equal((await world.update("w1", made.id, outs))["status"], "ready");
+    });
+
+    it("gets a warning without drift while k0s runs, and no restart until its name is restored", async () => {
+        world = await World.start(["w1"]);
+        const { sim } = world;
+        const target = upgradeTo(sim, NEXT_PATCH);
+        const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);
+        await world.update("c1", c1.id, c1.outs, target);
+        sim.find("w1").hostName = "w1.corp.example";
+        const log = await linesOf(async () => (w1.outs = await world.refresh("w1", w1)));
+        assert.match(log.join("\n"), /warning: the machine was renamed to w1\.corp\.example/);
+        assert.deepEqual([w1.outs["status"], w1.outs["drift"]], ["ready", []]);
+
+        const since = sim.events.length;
+        const refusal = { topic: "renamed-machine", message: /`hostnamectl set-hostname w1`/ };
+        for (const change of [target, { installFlags: ["--debug"] }])
+            await assert.rejects(world.update("w1", w1.id, w1.outs, change), refusal);
+        const disruptions = sim.events
+            .slice(since)
+            .filter((event) => isRestart(event) || event.what.includes("/nodes/w1"));
+        assert.deepEqual(disruptions, []);
+        const tainted = await world.update("w1", w1.id, w1.outs, { taints: ["a:NoSchedule"] });
+
+        sim.find("w1").hostName = "w1";
+        newRun();
+        assert.equal((await world.update("w1", w1.id, tainted, target))["k0sVersion"], NEXT_PATCH);
     });
 
     it("leaves no objects of its new name, where it got that in the midst of its removal", async () => {

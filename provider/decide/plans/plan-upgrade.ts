@@ -10,6 +10,7 @@ import { clusterProblems, describeMember, type Problem, withNodeTolerance } from
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
 import { awayIn, mostAway } from "../state/pool";
+import { refuseRenamingRestart } from "../state/renamed";
 import { refuse, type Refusal } from "./refusal";
 import type { Repair } from "./repair-plan";
 
@@ -45,6 +46,8 @@ export interface Upgrade extends VersionChange {
     readonly blockers: readonly Problem[];
 }
 
+export const PLANNING_UPGRADE = "planning the upgrade";
+
 /** Minor versions that a kubelet may be behind the API server. */
 const KUBELET_SKEW = 3;
 
@@ -56,8 +59,10 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     const binary = host.units[kindOf(inputs.role)]?.args[0];
     if (from === undefined || binary === undefined || !isDue(situation, from)) return undefined;
     const problem = upgradeProblem(situation, from);
-    if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: "planning the upgrade" };
+    if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: PLANNING_UPGRADE };
     const restart = running !== to;
+    const renamed = restart ? refuseRenamingRestart(host, situation.nodeName) : undefined;
+    if (renamed !== undefined) return { ...renamed, stage: PLANNING_UPGRADE };
     return {
         ...{ kind: "upgrade", from, to, binary, restart },
         drain: from !== to && running !== undefined && canMovePods(situation),

@@ -1,6 +1,7 @@
 import { type HostFacts, registeredName } from "../../model/host";
 import type { RepairAction } from "../tables/mending";
 import { failing, type Repair, type RepairSituation } from "../plans/repair-plan";
+import { type Refusal, refuse } from "../plans/refusal";
 import type { Scenario } from "../tables/matrix";
 import { runsWorker } from "./role";
 import { isDown, unitOf } from "./scenario";
@@ -29,6 +30,20 @@ export function renamedAdvice(host: Pick<HostFacts, "units">, nodeName: string):
         `\`systemctl restart ${service}\` on it), or change \`triggers\`, which resets the host and rejoins it ` +
         "under the new name."
     );
+}
+
+/** A running kubelet keeps the name it started with, so a new host name does no harm until k0s restarts. */
+export function refuseRenamingRestart(
+    host: Pick<HostFacts, "units" | "hostName">,
+    nodeName: string,
+): Refusal | undefined {
+    const name = renamedTo(host, nodeName);
+    if (name === undefined) return undefined;
+    const what = `${describeRenamed(name, nodeName)}: restarting k0s would disconnect the kubelet from the cluster`;
+    const advice =
+        `Restore the host name (run \`hostnamectl set-hostname ${nodeName}\` on the host; k0s needs no restart), or change ` +
+        "`triggers`, which resets the host and rejoins it under the new name.";
+    return { ...refuse(what, [], "renamed-machine"), advice };
 }
 
 /** Waiting, starting and restarting are of no use to a Node whose machine is called otherwise. */

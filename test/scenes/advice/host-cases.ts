@@ -101,6 +101,19 @@ export const HOST_CASES: readonly AdviceCase[] = [
         },
     },
     {
+        topic: "renamed-machine",
+        title: "replacing the node before k0s has restarted",
+        running: ["w1"],
+        async play(operator) {
+            const host = await operator.adopt("w1");
+            host.hostName = "gitea-7";
+            const installFlags = ["--debug"];
+            operator.declare("w1", { installFlags });
+            await operator.expectRefusal();
+            operator.declare("w1", { installFlags, [operator.quote(/change `(\w+)`/)]: [1] });
+        },
+    },
+    {
         topic: "directories",
         title: "correcting dataDir",
         running: ["w1"],
