@@ -55,13 +55,13 @@ ${list(
 }
 
 function hostIn(host: HostReport, index: number): Markup {
-    const { name, host: address, role, state, error, scenario, owner, k0sVersion, drift = [] } = host;
+    const { name, host: address, role, state, error, scenario, owner, k0sVersion, drift = [], warnings = [] } = host;
     const facts = [address, role, k0sVersion, owner && ownerInWords(owner)].filter((fact) => fact !== undefined);
     return markup`<article id="host-${index}">
 <h3>${name} ${stateIn(state)}</h3>
 <p>${facts.join(" · ")}<br>${scenario?.title ?? ""}</p>
 ${error === undefined ? [] : [markup`<pre class="wrong">${error}</pre>`]}
-${list("Drift", drift)}
+${list("Drift", drift)}${list("Warnings", warnings)}
 <div class="plans">${operationsOf(host).map(([operation, foresight]) => planIn(operation, foresight))}</div>
 </article>`;
 }

@@ -36,7 +36,7 @@ export function ownerInWords({ stack, resource }: Owner): string {
 
 function hostInWords(host: HostReport): string[] {
     if (host.error !== undefined) return ["", host.name, ...indented(host.error.split("\n"))];
-    const { scenario, nodeName, k0sVersion, memberId, drift = [] } = host;
+    const { scenario, nodeName, k0sVersion, memberId, drift = [], warnings = [] } = host;
     const facts = [
         // A blank host is called so, and is no Node yet.
         nodeName === undefined ? host.host : `node name ${nodeName}`,
@@ -47,6 +47,7 @@ function hostInWords(host: HostReport): string[] {
         "",
         `${host.name}: ${scenario?.title ?? STATE_WORDS[host.state]}`,
         ...indented([facts.join(", "), ...drift.map((sentence) => `drift: ${sentence}`)]),
+        ...indented(warnings.map((warning) => `warning: ${warning}`)),
         ...operationsOf(host).flatMap(([name, foresight]) => indented(foresightInWords(name, foresight))),
     ];
 }

@@ -1,3 +1,4 @@
+import { adviceOnDates } from "../basics/certificate-dates";
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
 import { START_LONE_CONTROLLER } from "../model/start-advice";
@@ -16,7 +17,7 @@ export class LoneControllerError extends RefusedError {
             stage: FINDING_HELPER,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
-            advice: START_LONE_CONTROLLER,
+            advice: adviceOnDates(reasonOf(cause)) ?? START_LONE_CONTROLLER,
             topic: "lone-controller",
             cause,
         });
@@ -88,16 +89,18 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
     if (unsupported !== undefined) return unsupported;
     const isNobody = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
     const isNew = isNobody && !isKnown;
+    const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
     const details = {
         stage: FINDING_HELPER,
         host: isNew ? target : undefined,
         what: whyNobody(skipped.length, isNew),
-        output: skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n"),
+        output,
         advice: isNew
             ? firstControllerAdvice()
             : isNobody
               ? REPLACED
-              : otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway)),
+              : (adviceOnDates(output) ??
+                otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway))),
     };
     if (isNew) return new NoClusterError(details);
     if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);

@@ -2,6 +2,7 @@ import { defined } from "../basics/defined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
 import { scenarioOf } from "../decide/state/scenario";
+import { warningsFor } from "../decide/state/warnings";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
 import { kindOf, type Role } from "../model/inputs";
@@ -56,6 +57,8 @@ export interface HostReport {
     readonly verdict?: string;
     /** What differs from what it should be, a sentence each. */
     readonly drift?: readonly string[];
+    /** Conditions that will make operations fail. They do not affect `state`. Absent if there are none. */
+    readonly warnings?: readonly string[];
     readonly create?: Foresight;
     readonly update?: Foresight;
     readonly delete?: Foresight;
@@ -72,6 +75,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
     const { situation, known } = result;
     const { host, nodeName } = situation;
     const drift = known?.repair?.drift ?? [];
+    const warnings = warningsFor(host, situation.cluster);
     const foresights = foresightsOf(result);
     const next = known?.owner === undefined ? foresights.create : foresights.update;
     return {
@@ -85,6 +89,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
         }),
         ...matrixRow(described.role, result),
         drift: host === undefined ? [`the host is unreachable: ${situation.unreachable ?? ""}`] : drift,
+        ...(warnings.length > 0 && { warnings }),
         ...foresights,
     };
 }

@@ -49,7 +49,8 @@ const LIMIT = "timeouts.lock";
 
 /** The error where it was waited for long enough. */
 export function notTaken(attempt: Hindrance, timeoutSeconds: number, clock: LockClock): MkeError {
-    if ("failure" in attempt) return namingInput(attempt.failure, LIMIT);
+    // A failure with a runbook topic needs that repair, not more time.
+    if ("failure" in attempt) return attempt.failure.topic ? attempt.failure : namingInput(attempt.failure, LIMIT);
     if ("contested" in attempt) return namingInput(contestLost(attempt, timeoutSeconds), LIMIT);
     return "missing" in attempt
         ? namingInput(poolFull(attempt, timeoutSeconds), LIMIT)

@@ -10,6 +10,7 @@ import type { Repair } from "../decide/plans/repair";
 import { serverInUse } from "../decide/plans/stranded";
 import type { RepairAction } from "../decide/tables/mending";
 import { differingFlags } from "../decide/host/shared-flags";
+import { warningsFor } from "../decide/state/warnings";
 import { messageOf } from "../basics/errors";
 import { printable } from "../basics/text";
 import { type ClusterFacts, type Member, memberIdToHex } from "../model/cluster";
@@ -69,6 +70,7 @@ async function readThrough(session: Session, id: string, outs: NodeOutputs): Pro
     const isHalfMade = outs.status === "joining" && host?.marker?.token === outs.token;
     const isAway = !isHalfMade && isGone({ ...situation, state: knowledge.state });
     if (isAway && !(await isListed(session, situation))) return { done: {} };
+    for (const warning of warningsFor(host, situation.cluster)) session.log.line(`warning: ${warning}`, "quiet");
     if (host === undefined) return { done: { id, props: withDrift(outs, "unreachable", plan.drift) } };
     if (plan.action !== "fail" && !isOtherMachine(host, knowledge.state)) warnOfRename(session, host, outs.nodeName);
     tellDifferingFlags(session, host);

@@ -17,7 +17,15 @@ const FILES_PAGE = "docs/hosts-files.md";
 /** The compiler asks for each field. */
 const FIELDS: Readonly<Record<keyof HostReport, true>> = {
     ...{ name: true, host: true, role: true, state: true, error: true, nodeName: true, owner: true },
-    ...{ k0sVersion: true, machineId: true, memberId: true, scenario: true, verdict: true, drift: true },
+    ...{
+        k0sVersion: true,
+        machineId: true,
+        memberId: true,
+        scenario: true,
+        verdict: true,
+        drift: true,
+        warnings: true,
+    },
     ...{ create: true, update: true, delete: true },
 };
 

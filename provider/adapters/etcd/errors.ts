@@ -1,5 +1,6 @@
 import { adviceOnDates } from "../../basics/certificate-dates";
 import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/errors";
+import { adviceOnSpace } from "../../basics/etcd-space";
 
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
@@ -58,6 +59,7 @@ export function etcdError(host: string, call: string, error: unknown, tunnelErro
         code,
         retryable: !lasting && (code === UNAVAILABLE || PASSING.some((part) => text.includes(part))),
         advice: text.includes("not enough started members") ? ADVICE_NOT_ENOUGH : undefined,
+        ...adviceOnSpace(text),
         cause: error,
     });
 }

@@ -1,4 +1,5 @@
 import { ApiError, type ErrorDetails } from "../../basics/errors";
+import { adviceOnSpace } from "../../basics/etcd-space";
 import { firstLine } from "../../basics/text";
 import type { HttpRequest, HttpResponse } from "./transport";
 
@@ -39,6 +40,7 @@ export function kubeError(
         host,
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
         advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,
+        ...adviceOnSpace(reason),
     };
     return new KubeError(details, status, reason, causes);
 }

@@ -145,7 +145,8 @@ const MAINTENANCE: Readonly<Record<string, Handler>> = {
         await voterCommits(seat);
         const alarms = seat.cluster.etcd.alarms.map(({ memberId, alarm }) => ({
             memberID: memberId.toString(),
-            alarm,
+            // etcd3's enum spells it `Nospace`; an unknown name would be sent as `None`.
+            alarm: alarm.charAt(0) + alarm.slice(1).toLowerCase(),
         }));
         return { header: header(seat), alarms };
     },

@@ -1,0 +1,22 @@
+import { RENEW_CERTIFICATES } from "../../basics/certificate-dates";
+import { FREE_ETCD_SPACE } from "../../basics/etcd-space";
+import type { ClusterFacts } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+
+/** Milliseconds before their expiry from which certificates are reported. */
+const CERTIFICATE_NOTICE = 30 * 24 * 3_600_000;
+
+/** Conditions that will make operations fail. They are not drift, because no update repairs them. */
+export function warningsFor(
+    host: Pick<HostFacts, "certificatesExpire"> | undefined,
+    { alarms, now }: Pick<ClusterFacts, "alarms" | "now">,
+): string[] {
+    const isFull = alarms.some((alarm) => alarm.startsWith("NOSPACE"));
+    return [...certificateWarnings(host?.certificatesExpire, now), ...(isFull ? [FREE_ETCD_SPACE] : [])];
+}
+
+function certificateWarnings(expiry: number | undefined, now: number): string[] {
+    if (expiry === undefined || expiry - now > CERTIFICATE_NOTICE) return [];
+    const date = new Date(expiry).toISOString().slice(0, 10);
+    return [`The controller's certificates ${expiry < now ? "expired" : "expire"} on ${date}. ${RENEW_CERTIFICATES}`];
+}
