@@ -80,6 +80,8 @@ export async function tellImages({ cluster, target, inputs, log }: HostOperation
     const { images } = treeOf(treeOf(cluster.config)["spec"]);
     if (treeOf(images)["default_pull_policy"] !== "Never") return;
     const directory = `${inputs.dataDir}/images`;
+    // This check runs before `files` are copied.
+    if (Object.keys(inputs.files).some((path) => path.startsWith(`${directory}/`))) return;
     if ((await target.material.list(directory, commandDeadline())).length > 0) return;
     log.line(
         `the cluster pulls no images (default_pull_policy: Never), and ${directory} is empty: copy the airgap image bundle there`,
