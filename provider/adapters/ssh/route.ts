@@ -4,6 +4,7 @@ import { DEFAULT_LOGIN } from "../../model/ssh-login";
 import { type Credentials, credentialsFor, type Login } from "./credentials";
 import { expandTokens, readConfig } from "./openssh/config";
 import { readIdentities } from "./openssh/identities";
+import { jumpArguments } from "./openssh/jump";
 import { type KnownHost, readKnownHost } from "./openssh/known-hosts";
 import { proxyCommand, proxyJump } from "./openssh/proxy";
 
@@ -39,7 +40,10 @@ export async function resolveRoute(
     const credentials = credentialsFor(login, host, process.env, await readIdentities(config, deadline));
     const knownHost = given.hostKey === undefined ? await readKnownHost(config, deadline) : undefined;
     const route = { hostName: config.hostName, login, credentials, knownHost };
-    if (config.proxyJump !== undefined) return { ...route, open: proxyJump(config, config.proxyJump, settings) };
+    if (config.proxyJump !== undefined) {
+        const args = await jumpArguments(config, config.proxyJump, settings, deadline);
+        return { ...route, open: proxyJump(config.proxyJump, args) };
+    }
     if (config.proxyCommand === undefined) return { ...route, open: undefined };
     return { ...route, open: proxyCommand(expandTokens(config.proxyCommand, config, "command")) };
 }

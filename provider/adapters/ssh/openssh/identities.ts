@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { type BaseAgent, createAgent, type ParsedKey } from "ssh2";
 import type { Deadline } from "../../../basics/deadline";
@@ -16,9 +17,10 @@ export async function readIdentities(config: HostConfig, deadline: Deadline): Pr
     const skipped = unusable.map((file) => `${file.path} ${file.unusable}`);
     const socket = agentSocket(config);
     if (socket === undefined || !config.identitiesOnly) return { keys, skipped, agent: socket };
-    // An encrypted or public key file selects the matching key of the agent.
+    // An encrypted or public key file selects the matching key of the agent, and so does the .pub file of a missing key.
+    const selectors = unusable.flatMap(({ path }) => [path, `${path}.pub`]).filter((path) => existsSync(path));
     const listings = await Promise.all(
-        unusable.map(({ path }) => runTool("ssh-keygen", ["-l", "-E", "sha256", "-f", path], config.alias, deadline)),
+        selectors.map((path) => runTool("ssh-keygen", ["-l", "-E", "sha256", "-f", path], config.alias, deadline)),
     );
     const fingerprints = listings.flatMap(({ stdout }) => /SHA256:\S+/.exec(stdout)?.[0] ?? []);
     return { keys, skipped, agent: fingerprints.length === 0 ? undefined : restrictedAgent(socket, fingerprints) };

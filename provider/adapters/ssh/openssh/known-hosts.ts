@@ -19,6 +19,8 @@ export class KnownHost {
         private readonly config: HostConfig,
         private readonly name: string,
         private readonly entries: readonly Entry[],
+        /** Entries for the name without its port. They may describe another server, so they can only accept a key. */
+        private readonly portless: readonly Entry[],
     ) {
         this.keys = entries.filter(({ marker, type }) => marker === undefined && KEY_TYPES.includes(type));
     }
@@ -41,7 +43,8 @@ export class KnownHost {
                 advice: "Give the machine a new host key.",
             });
         }
-        if (this.keys.length === 0) return this.objectionToUnknownHost();
+        if (this.keys.length === 0)
+            return this.isKnownWithoutPort(fingerprint) ? undefined : this.objectionToUnknownHost();
         const sameType = this.keys.filter((key) => key.type === type);
         const isAccepted = sameType.length === 0 || sameType.some((key) => key.fingerprint === fingerprint);
         return isAccepted ? undefined : this.mismatch(`${type} ${fingerprint}`);
@@ -57,6 +60,11 @@ export class KnownHost {
                 "If the machine has a new key, replace that entry (see `ssh-keygen -R`) or set `connection.hostKey`. " +
                 "Otherwise, stop: this may be a man-in-the-middle attack.",
         });
+    }
+
+    private isKnownWithoutPort(fingerprint: string): boolean {
+        const markers = this.portless.filter((entry) => entry.fingerprint === fingerprint).map(({ marker }) => marker);
+        return markers.includes(undefined) && !markers.includes("@revoked");
     }
 
     /** Not a HostKeyError: a missing entry is no evidence of a different machine. */
@@ -77,11 +85,18 @@ export class KnownHost {
     }
 }
 
-/** `ssh-keygen -F` does the matching, which covers hashed names, wildcards and negations. */
+/** Like OpenSSH, falls back to the name without its port if the host has no key under [name]:port. */
 export async function readKnownHost(config: HostConfig, deadline: Deadline): Promise<KnownHost> {
-    const { alias, hostName, port, hostKeyAlias } = config;
+    const { hostName, port, hostKeyAlias } = config;
     const name = hostKeyAlias ?? (port === 22 ? hostName : `[${hostName}]:${port}`);
-    const entries = existingFiles(config.knownHostsFiles).map(async (file) => {
+    const entries = await entriesFor(name, config, deadline);
+    const fallsBack = hostKeyAlias === undefined && port !== 22 && entries.every(({ marker }) => marker !== undefined);
+    return new KnownHost(config, name, entries, fallsBack ? await entriesFor(hostName, config, deadline) : []);
+}
+
+/** `ssh-keygen -F` does the matching, which covers hashed names, wildcards and negations. */
+async function entriesFor(name: string, { alias, knownHostsFiles }: HostConfig, deadline: Deadline): Promise<Entry[]> {
+    const entries = existingFiles(knownHostsFiles).map(async (file) => {
         const { exitCode, stdout, stderr } = await runTool("ssh-keygen", ["-F", name, "-f", file], alias, deadline);
         // Exit code 1 means "not found".
         if (exitCode > 1)
@@ -89,7 +104,7 @@ export async function readKnownHost(config: HostConfig, deadline: Deadline): Pro
         const lines = stdout.split("\n").filter((line) => line.trim() !== "" && !line.startsWith("#"));
         return lines.map((line) => entryOf(line, file));
     });
-    return new KnownHost(config, name, (await Promise.all(entries)).flat());
+    return (await Promise.all(entries)).flat();
 }
 
 function entryOf(line: string, file: string): Entry {

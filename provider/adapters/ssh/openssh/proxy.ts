@@ -1,9 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { Duplex } from "node:stream";
 import { Queues } from "../../../basics/queue";
-import type { OpenSshSettings } from "../../../model/inputs";
 import { Tail } from "../run";
-import { configArguments, type HostConfig } from "./config";
 import { summarize } from "./tool";
 
 const STDERR_KEPT = 1024;
@@ -39,19 +37,8 @@ export function proxyCommand(command: string): () => Promise<Duplex> {
 }
 
 /** Leaves the jump hosts to `ssh -W`, so that their whole configuration applies. */
-export function proxyJump(
-    { hostName, port }: HostConfig,
-    chain: string,
-    settings: OpenSshSettings,
-): () => Promise<Duplex> {
-    const hops = chain.split(",");
-    // `ssh -G` prints the last hop as [user@]host[:port]. Only a URI can give a destination its port.
-    const last = (hops.pop() ?? "").replace(/^.*(?=@)/, encodeURIComponent);
-    const args = [
-        ...configArguments(settings),
-        ...(hops.length === 0 ? [] : ["-J", hops.join(",")]),
-        ...["-o", "BatchMode=yes", "-W", `[${hostName}]:${port}`, "--", `ssh://${last}`],
-    ];
+export function proxyJump(chain: string, args: readonly string[]): () => Promise<Duplex> {
+    const [firstHop = chain] = chain.split(",");
     return () =>
         new Promise((resolve, reject) => {
             const logIn = (): Promise<void> => {
@@ -59,7 +46,7 @@ export function proxyJump(
                 resolve(stream);
                 return stream.untilResponse(JUMP_LOGIN_TIME);
             };
-            jumpLogins.run(hops[0] ?? last, JUMP_LOGINS_AT_ONCE, () => undefined, logIn).catch(reject);
+            jumpLogins.run(firstHop, JUMP_LOGINS_AT_ONCE, () => undefined, logIn).catch(reject);
         });
 }
 
