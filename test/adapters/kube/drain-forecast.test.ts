@@ -32,7 +32,10 @@ describeReal("the budgets and volumes", (real) => {
         await server.request("PATCH", `${CORE}/pods/db-0/status`, {
             status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] },
         });
-        const selector = { matchLabels: { app: "db" }, matchExpressions: [{ key: "canary", operator: "DoesNotExist" }] };
+        const selector = {
+            matchLabels: { app: "db" },
+            matchExpressions: [{ key: "canary", operator: "DoesNotExist" }],
+        };
         await server.request("POST", BUDGETS, { metadata: { name: "db" }, spec: { minAvailable: 1, selector } });
         assert.deepEqual(await forecastDrain(kube, "w1"), { holds: [], localVolumes: ["default/db-0 (disk)"] });
 

@@ -30,7 +30,10 @@ describe("the budgets that would hold a drain", () => {
     ];
     for (const [title, budgets, permanent] of rows) {
         it(`include ${title}`, () => {
-            assert.deepEqual(budgetHolds([POD], budgets).map(({ isPermanent }) => isPermanent), permanent);
+            assert.deepEqual(
+                budgetHolds([POD], budgets).map(({ isPermanent }) => isPermanent),
+                permanent,
+            );
         });
     }
 
