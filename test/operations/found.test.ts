@@ -76,6 +76,7 @@ describe("the outputs of a node that is half made", () => {
             nodeName: "c3",
             status: "joining",
             state: "joining: the add did not reach its end",
+            helperHost: address("c1"),
             peerAddress: address("c3"),
             machineId: "machine-c3",
             hostKey: undefined,
@@ -88,8 +89,9 @@ describe("the outputs of a node that is half made", () => {
 
 describe("what an earlier run found", () => {
     it("is taken out of the outputs whole, and without the inputs", () => {
-        const outs = stored() as unknown as Parameters<typeof foundIn>[0];
-        const found = { ...FOUND, apiServer: undefined, directories: undefined, origin: undefined };
+        const helperHost = "10.0.0.11";
+        const outs = { ...stored(), helperHost } as unknown as Parameters<typeof foundIn>[0];
+        const found = { ...FOUND, helperHost, apiServer: undefined, directories: undefined, origin: undefined };
         assert.deepEqual(foundIn(outs), found);
         assert.deepEqual(outputsOf(inputsOf(outs), foundIn(outs)).status, FOUND.status);
     });

@@ -13,8 +13,10 @@ const cells = readDocument();
 
 describe("deviations from the words of the node matrix", () => {
     it("are the table of docs/node-matrix.md", () => {
-        const lines = readFileSync(join(root, "docs", "node-matrix.md"), "utf8").split("\n");
-        const rows = lines
+        const page = readFileSync(join(root, "docs", "node-matrix.md"), "utf8");
+        const rows = page
+            .slice(page.indexOf("## Deviations from mkectl"))
+            .split("\n")
             .filter((line) => line.startsWith("| "))
             .slice(2)
             .map((line) => line.split(" | ").map((field) => field.replace(/^\| | \|$/g, "").trim()));
