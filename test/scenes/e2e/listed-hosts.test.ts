@@ -105,7 +105,9 @@ describeEngine("a slip in a worker pool", (start) => {
             await adopt(scene, edit);
             let fewest = Infinity;
             sim.onEvent(() => (fewest = Math.min(fewest, sim.cluster.store.list(RESOURCES.nodes).length)));
-            const up = () => engine.up(programOf(scene, { ...edit, pool: { ...edit.pool, triggers: [1] } }), CONTINUE);
+            // Without the chain, a waiting node is refused in its delete, after which the engine never exits under --continue-on-error.
+            const options = { continueOnError: strategy === "in-place" };
+            const up = () => engine.up(programOf(scene, { ...edit, pool: { ...edit.pool, triggers: [1] } }), options);
 
             for (const name of WORKERS) sim.find(name).failing.set("install-service", "no space left on device");
             assert.match(await refusalOf(scene, up), /no space left on device/);
