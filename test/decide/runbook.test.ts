@@ -43,8 +43,14 @@ describe("the runbook", () => {
         });
     }
 
+    it("lists every topic, and only topics, in the tables of its index by symptom", () => {
+        const rows = section("Index by symptom").match(/^\|.*/gm) ?? [];
+        const links = rows.flatMap((row) => [...row.matchAll(/\]\(#([^)]+)\)/g)].map(([, anchor]) => anchor));
+        assert.deepEqual([...new Set(links)].sort(), [...TOPICS].sort());
+    });
+
     it("has no section that no error leads to", () => {
-        const general = ["Before anything else"];
+        const general = ["Index by symptom", "Before anything else"];
         assert.deepEqual(headings.filter((heading) => !general.includes(heading)).sort(), [...TOPICS].sort());
     });
 });
