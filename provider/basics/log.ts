@@ -1,6 +1,4 @@
 import { type LogLevel, LEVELS } from "./log-levels";
-import { withoutRoutineStages } from "./routine-stages";
-import { withoutShortStarts } from "./short-stages";
 import { printable } from "./text";
 
 /** Environment variable that says how much is told; Pulumi hands its environment on to the provider process. */
@@ -24,12 +22,11 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = levelNow(prefix, write),
 ): Log {
-    const tell = withoutShortStarts((line, from) => {
-        if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(line));
-    });
-    const prefixed = (text: string, from: LogLevel): void => tell(`${prefix}: ${text}`, from);
-    const filtered = level === "debug" ? prefixed : withoutRoutineStages(prefixed);
-    return { line: (text, from = "normal") => filtered(text, from) };
+    return {
+        line(text, from = "normal") {
+            if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
+        },
+    };
 }
 
 /** Nobody hears it. */

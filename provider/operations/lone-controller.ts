@@ -6,7 +6,7 @@ import { isRefusal } from "../decide/plans/refusal";
 import { defined } from "../basics/defined";
 import { reasonOf, RefusedError } from "../basics/errors";
 import { LoneControllerError } from "../cluster/no-helper";
-import { stage, type Staged } from "../stages/stage";
+import { milestone, stage, type Staged } from "../stages/stage";
 import { COMMAND_SECONDS } from "../stages/timing";
 import { logOf, type Node, openSession, openTarget, probeTarget } from "./session";
 
@@ -38,7 +38,7 @@ export async function decideAlone(node: Node, known: KnownController, error: Lon
     return { kind: "start", run };
 }
 
-const startWithoutLock = stage(
+const startWithoutLock = milestone(
     "starting k0s",
     COMMAND_SECONDS,
     async (_: Staged, machine: Host, deadline: Deadline) => {

@@ -5,7 +5,7 @@ import { unchanged } from "../decide/plans/refusal";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { withoutSecrets } from "../model/secrets";
 import type { Installation, Machine } from "./operation";
-import { type Limit, onlyWhere, stage } from "./stage";
+import { type Limit, milestone, onlyWhere, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
@@ -20,7 +20,7 @@ const FROM_STATE =
 /** Before the first change of a join. */
 export const runBeforeAdd = onlyWhere(
     names("beforeAdd"),
-    stage("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
+    milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "beforeAdd", `${unchanged(operation.begunBefore)} ${SAME_AGAIN}`, deadline),
     ),
 );
@@ -28,7 +28,7 @@ export const runBeforeAdd = onlyWhere(
 /** The join is over only after them: where one fails, the next run comes to them again. */
 export const runAfterAdd = onlyWhere(
     names("afterAdd"),
-    stage("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
+    milestone("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "afterAdd", `The node has joined. ${SAME_AGAIN}`, deadline),
     ),
 );
@@ -47,7 +47,7 @@ export const runBeforeRemove = onlyWhere(
 /** While our marker is still there, by which the next run comes to them again where one fails. */
 export const runAfterRemove = onlyWhere(
     names("afterRemove"),
-    stage("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
+    milestone("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
         run(machine, "afterRemove", `The node has left the cluster. ${FROM_STATE}`, deadline),
     ),
 );

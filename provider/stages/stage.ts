@@ -50,9 +50,9 @@ export interface SpecialEnd {
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most stages have nothing to add
 export type Outcome = string | SpecialEnd | void;
 
-/** The stage looked, and there was nothing for it to do. `why`: as the log of somebody who looks for a fault has it. */
+/** The stage had nothing to do. Only the debug log shows the reason. */
 export function nothingToDo(why: string): SpecialEnd {
-    return { text: why, from: "debug" };
+    return { text: `skipped: ${why}`, from: "debug" };
 }
 
 /** The stage is over, and left something that a person should know of. */
@@ -80,59 +80,69 @@ type ValueOf<E extends End> = E extends Answer<infer T> ? T : void;
 /** What the body is given after the operation, less the deadline, which is the stage's own. */
 type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline] ? Args : Required<Rest>;
 
-/**
- * One step of an operation, with its name and its limit: a line when it starts, lines while it takes long, a line when it ends.
- *
- *     const waitForVoter = stage("joining etcd", ({ timeouts }) => timeouts.etcdJoin, async (operation: HostOperation, deadline) => …);
- *
- *     c2: joining etcd …
- *     c2: joining etcd … 10 s so far: member f03 is a learner
- *     c2: joining etcd … voter after 8.4 s
- *
- * The body is given the deadline after the arguments of the call. Every stage can be repeated: it looks first and does only what is
- * missing. `belongsTogether`: it ends or takes back what the stage before it began, so it starts although the engine has gone
- * meanwhile (safety.md 18).
- */
-export function stage<On extends Staged, Rest extends readonly unknown[], E extends End>(
-    name: string,
-    limit: Limit,
-    body: (operation: On, ...rest: Rest) => Promise<E>,
-    { belongsTogether = false }: { readonly belongsTogether?: boolean } = {},
-): Action<On, Given<Rest>, ValueOf<E>> {
-    const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
-        if (!belongsTogether) await requireEngine(name);
-        const { log, inputs } = operation;
-        const end = await told(log, name, deadlineOf(limit, inputs), (deadline) =>
-            // A body without a deadline leaves it unread.
-            body(operation, ...([...args, deadline] as readonly unknown[] as Rest)),
-        );
-        return (end instanceof Answer ? end.value : undefined) as ValueOf<E>;
-    };
-    return action(run, () => [name]);
+interface StageOptions {
+    /** The stage completes or rolls back the one before it, so it starts even if the engine has exited (safety.md 18). */
+    readonly belongsTogether?: boolean;
 }
 
-async function told<E extends End>(
+/**
+ * Returns a function that defines stages. A stage is one idempotent step of an operation, with a name and a time limit. Its body
+ * receives the deadline after the arguments of the call. It logs:
+ *
+ *     c2: joining etcd …                                         at debug
+ *     c2: joining etcd … 10 s so far: member f03 is a learner    at normal
+ *     c2: joining etcd … voter after 12.4 s                      at `level`, or at normal after a progress line
+ */
+function stagesAt(level: LogLevel) {
+    return <On extends Staged, Rest extends readonly unknown[], E extends End>(
+        name: string,
+        limit: Limit,
+        body: (operation: On, ...rest: Rest) => Promise<E>,
+        { belongsTogether = false }: StageOptions = {},
+    ): Action<On, Given<Rest>, ValueOf<E>> => {
+        const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
+            if (!belongsTogether) await requireEngine(name);
+            const end = await logged(operation.log, { name, level }, deadlineOf(limit, operation.inputs), (deadline) =>
+                body(operation, ...([...args, deadline] as readonly unknown[] as Rest)),
+            );
+            return (end instanceof Answer ? end.value : undefined) as ValueOf<E>;
+        };
+        return action(run, () => [name]);
+    };
+}
+
+/** A check or a bookkeeping step. The default log shows it only if it is slow, warns or fails. */
+export const stage = stagesAt("debug");
+
+/** A step that an operator follows, such as a drain or a change of etcd's members. The default log shows its result. */
+export const milestone = stagesAt("normal");
+
+async function logged<E extends End>(
     log: Log,
-    name: string,
+    { name, level }: { readonly name: string; readonly level: LogLevel },
     limit: Deadline,
     body: (deadline: Deadline) => Promise<E>,
 ): Promise<E> {
-    log.line(`${name} …`);
+    log.line(`${name} …`, "debug");
     const started = performance.now();
     const elapsed = (): string => `${((performance.now() - started) / 1000).toFixed(1)} s`;
+    const progress = { isLogged: false };
+    const progressLog: Log = {
+        line: (text) => {
+            progress.isLogged = true;
+            log.line(text);
+        },
+    };
     try {
-        const end = await tellingProgress(log, name, limit, body);
-        const { text, from } = wordsOf(end instanceof Answer ? end.outcome : end);
-        log.line(`${name} … ${text} after ${elapsed()}`, from);
+        const end = await tellingProgress(progressLog, name, limit, body);
+        const outcome = end instanceof Answer ? end.outcome : (end as Outcome);
+        const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
+        log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
         return end;
     } catch (error) {
         log.line(`${name} … failed after ${elapsed()}`, "quiet");
         throw error;
     }
-}
-
-function wordsOf(outcome: Outcome): { readonly text: string; readonly from?: LogLevel } {
-    return typeof outcome === "object" ? outcome : { text: outcome ?? "done" };
 }
 
 /** The stage only where the condition holds; else it is left out, without a line. */

@@ -1,8 +1,9 @@
+import { install } from "@sinonjs/fake-timers";
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type Log, LOG_VARIABLE, levelIn, prefixedLog } from "../../provider/basics/log";
 import type { LogLevel } from "../../provider/basics/log-levels";
-import { nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
+import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 import { logAt } from "../world/support/log-level";
 
@@ -17,10 +18,10 @@ async function told(level: LogLevel, action: (log: Log) => Promise<void>): Promi
 
 const { inputs } = scene().operation;
 const run = (log: Log, name: string, outcome?: Outcome): Promise<void> =>
-    stage(name, 60, () => Promise.resolve(outcome))({ log, inputs });
+    milestone(name, 60, () => Promise.resolve(outcome))({ log, inputs });
 
 async function operation(log: Log): Promise<void> {
-    await run(log, "pre-flight");
+    await stage("pre-flight", 60, () => Promise.resolve())({ log, inputs });
     await run(log, "labelling for SELinux", nothingToDo("the host has no SELinux"));
     await run(log, "joining etcd", "voter");
     await run(log, "cleaning folders", withWarning("could not remove /var/lib/k0s"));
@@ -31,9 +32,8 @@ async function operation(log: Log): Promise<void> {
 }
 
 describe("the level of the log", () => {
-    it("that is normal leaves out the stages with nothing to do, whatever they say", async () => {
+    it("shows milestones, warnings and failures at normal, but no routine or skipped stages", async () => {
         assert.deepEqual(await told("normal", operation), [
-            "c2: pre-flight … done",
             "c2: joining etcd … voter",
             "c2: cleaning folders … could not remove /var/lib/k0s",
             "c2: took the lock",
@@ -54,28 +54,31 @@ describe("the level of the log", () => {
 
     it("that is debug tells all", async () => {
         assert.deepEqual(await told("debug", operation), [
+            "c2: pre-flight …",
             "c2: pre-flight … done",
-            "c2: labelling for SELinux … the host has no SELinux",
+            "c2: labelling for SELinux …",
+            "c2: labelling for SELinux … skipped: the host has no SELinux",
+            "c2: joining etcd …",
             "c2: joining etcd … voter",
+            "c2: cleaning folders …",
             "c2: cleaning folders … could not remove /var/lib/k0s",
             "c2: took the lock",
+            "c2: draining …",
             "c2: draining … failed",
             "c2: its cluster has ended",
         ]);
     });
 
-    it("leaves no stage without its end whose start was told", async () => {
-        const busy = (log: Log): Promise<void> =>
-            stage("copying registry settings", 60, async () => {
-                log.line("the host has its own hosts.toml");
-                return nothingToDo("nothing to copy");
-            })({ log, inputs });
-        assert.deepEqual(await told("normal", busy), [
-            "c2: copying registry settings …",
-            "c2: the host has its own hosts.toml",
-            "c2: copying registry settings … nothing to copy",
-        ]);
-        assert.deepEqual(await told("quiet", busy), []);
+    it("shows the end of a routine stage whose progress it has shown", async () => {
+        const clock = install({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+        const slow = (log: Log): Promise<void> =>
+            stage("pre-flight", 60, () => Promise.resolve(void clock.tick(10_000)))({ log, inputs });
+        try {
+            assert.deepEqual(await told("normal", slow), ["c2: pre-flight … 10 s so far", "c2: pre-flight … done"]);
+            assert.deepEqual(await told("quiet", slow), []);
+        } finally {
+            clock.uninstall();
+        }
     });
 
     it("is what the environment says when the log is made, else normal", () => {

@@ -11,17 +11,7 @@ describe("the log of a removal at the normal level", function () {
     const teardown = ["stopping k0s", "deleting the Node", "k0s recommends rebooting", "resetting"];
     for (const [name, milestones] of [
         ["w1", ["draining", ...teardown]],
-        [
-            "c3",
-            [
-                "pre-operation backup",
-                "draining",
-                "leaving etcd",
-                ...teardown,
-                "verifying etcd",
-                "post-operation backup",
-            ],
-        ],
+        ["c3", ["pre-operation backup", "draining", "leaving etcd", ...teardown, "post-operation backup"]],
     ] as const) {
         it(`lists only the milestones (${name})`, async () => {
             world = await World.start(["c2", name]);
@@ -30,8 +20,8 @@ describe("the log of a removal at the normal level", function () {
                 const restore = logAt("normal");
                 await World.kindOf(name).delete(id, outs).finally(restore);
             });
-            // Start and progress lines depend on the speed of the machine.
-            const results = lines.filter((line) => line !== "" && !/ …$| s so far/.test(line));
+            // Progress lines depend on the speed of the machine.
+            const results = lines.filter((line) => line !== "" && !/ s so far/.test(line));
             assert.deepEqual(
                 results.map((line) => line.replace(/ (…|after|[\d.]+) .*/, "")),
                 [...milestones, "deleted"].map((text) => `${name}: ${text}`),

@@ -32,7 +32,7 @@ describe("a stage", () => {
         );
         const sum: number = await add(operation, 1, 2);
         assert.equal(sum, 3);
-        assert.match(lines[1] ?? "", /^joining etcd … added after /);
+        assert.match(lines[1] ?? "", /^joining etcd … skipped: added after /);
     });
 
     it("tells of its failure without the reason, which is the error's to tell", async () => {

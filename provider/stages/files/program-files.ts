@@ -11,7 +11,7 @@ import { wantedSum } from "../../model/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import type { Installation } from "../operation";
 import { filesNoted, noteFiles, putOn } from "../record-operation";
-import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
+import { milestone, nothingToDo, onlyWhere, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { directoriesAbove, isOurs } from "./copy-files";
 import { ownedNow, ownedPath, refuseUnknownOwners } from "./owners";
@@ -52,7 +52,7 @@ export const checkFiles = onlyWhere(
 /** Writes what is missing or has another content. k0s is not restarted: it reads most files when it starts. */
 export const putFiles = onlyWhere(
     hasFiles,
-    stage(
+    milestone(
         COPYING,
         ({ timeouts }) => timeouts.files,
         async (operation: Installation, deadline: Deadline) => {

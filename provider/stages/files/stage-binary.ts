@@ -9,7 +9,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { proxyIn } from "../../model/proxy";
 import type { HostOperation, Machine } from "../operation";
 import { openRegistry, type RegistryUser } from "../mke/registry-access";
-import { nothingToDo, type Outcome, stage } from "../stage";
+import { milestone, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
 
 const STAGE = "staging k0s";
@@ -21,7 +21,7 @@ export const PARALLEL_COPIES = 10;
  * Puts the k0s program on the host in the wanted version (default: the helper's): already there, else from a local file,
  * else from `downloadUrl`, else from a registry through us, else copied from the helper through us.
  */
-export const stageBinary = stage(
+export const stageBinary = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (operation: HostOperation, deadline: Deadline) => {
@@ -40,7 +40,7 @@ export const stageBinary = stage(
 );
 
 /** The same for the first controller, whose default source is the official release. */
-export const stageFirstBinary = stage(
+export const stageFirstBinary = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (machine: Machine, version: string, deadline: Deadline) => {

@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
 import type { Operation } from "../operation";
-import { onlyWhere, stage, action } from "../stage";
+import { action, milestone, onlyWhere } from "../stage";
 import { type BackupMoment, backUpOnHelper, backUpToDirectory } from "./backup-archive";
 
 type Change = Exclude<BackupMoment["change"], "backup">;
@@ -13,7 +13,7 @@ type Change = Exclude<BackupMoment["change"], "backup">;
  */
 export const backUpBefore = onlyWhere(
     isWanted,
-    stage(
+    milestone(
         "pre-operation backup",
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
@@ -23,7 +23,7 @@ export const backUpBefore = onlyWhere(
 
 const takeAfter = onlyWhere(
     isWanted,
-    stage(
+    milestone(
         "post-operation backup",
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>

@@ -7,7 +7,7 @@ import { type EtcdMemberSeen, readMembers } from "../../cluster/members";
 import { withoutSecrets } from "../../model/secrets";
 import type { HostOperation } from "../operation";
 import { requireServiceStays } from "../service/service-stays";
-import { answer, stage } from "../stage";
+import { answer, milestone } from "../stage";
 
 const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
@@ -20,7 +20,7 @@ const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;
  * Waits, as seen from the helper, until the member at the new node's address, none of the `others`, is a named voter.
  * A joiner that cannot succeed is recognised by its service and journal, not by the end of the wait.
  */
-export const waitForVoter = stage(
+export const waitForVoter = milestone(
     STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
     async (operation: HostOperation, others: readonly bigint[], deadline: Deadline) => {

@@ -7,7 +7,7 @@ import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/c
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { proveRemovable } from "../checks/baseline";
-import { nothingToDo, stage } from "../stage";
+import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "leaving etcd";
@@ -42,7 +42,7 @@ export const moveLeadership = stage(
 );
 
 /** Asks k0s to take the member out and watches etcd, which alone proves it; a revoked or stuck leave is finished by ID. */
-export const leaveBySpec = stage(
+export const leaveBySpec = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, object: EtcdMemberObject, deadline: Deadline) => {
@@ -90,7 +90,7 @@ async function lookForLeave(
  * Takes the member out through the helper, by ID, then tells k0s so that its object follows (safety.md 10). The object says
  * first whose removal this is: killed in between, nothing but that would tell it from somebody else's.
  */
-export const leaveById = stage(
+export const leaveById = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, object: EtcdMemberObject | undefined, deadline: Deadline) => {
@@ -144,7 +144,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
 }
 
 /** A member that was added for our own join and never started; nobody loses anything by its going (safety.md 8). */
-export const removeUnstarted = stage(
+export const removeUnstarted = milestone(
     "removing the unstarted member",
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, deadline: Deadline) => {

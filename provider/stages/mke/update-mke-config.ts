@@ -4,7 +4,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { untilReleaseReady } from "./scale-mke";
-import { answer, nothingToDo, onlyWhere, type Outcome, stage } from "../stage";
+import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
@@ -24,7 +24,7 @@ export const foreseeRegistration = onlyWhere(
 );
 
 /** Answers whether an entry was added or removed. */
-export const updateMkeConfig = stage(
+export const updateMkeConfig = milestone(
     STAGE,
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, decide: DecideHosts, deadline: Deadline) => {

@@ -1,13 +1,13 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
-import { stage } from "../stage";
+import { milestone } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
 
 const STAGE = "deleting the Node";
 
 /** The API server accepts the deletion of a Node that has finalizers, but keeps the Node until they are removed. */
-export const deleteNode = stage(
+export const deleteNode = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, node: NodeObject, deadline: Deadline) => {

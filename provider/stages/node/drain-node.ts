@@ -8,7 +8,7 @@ import { nodeNamed } from "../../model/named";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
 import { Drain } from "./drain-round";
-import { type Answer, answer, nothingToDo, type Outcome, stage, withWarning } from "../stage";
+import { type Answer, answer, milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "draining";
@@ -92,7 +92,7 @@ export interface DrainConditions {
  * budgets hold (observed.md 13). A drain that does not end in time stops the removal only where `drain.onFailure`
  * says so. It goes on only while both the operation's lock and its turn to drain are held.
  */
-export const drainNode = stage(
+export const drainNode = milestone(
     STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>

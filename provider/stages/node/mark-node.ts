@@ -13,7 +13,7 @@ import { defined } from "../../basics/defined";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { markHost, noteSettings } from "../record-operation";
 import { blankLeftToken } from "../service/install-service";
-import { nothingToDo, type Outcome, stage } from "../stage";
+import { milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const TAINT_ATTEMPTS = 5;
@@ -62,10 +62,10 @@ async function readApiServer({ target, inputs }: HostOperation, deadline: Deadli
     return (await target.probe(paths, deadline)).apiServer;
 }
 
-export const reconcileLabels = stage("reconciling labels", COMMAND_SECONDS, bringLabels);
+export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, bringLabels);
 
 /** `previous`: the taints that the program named before. */
-export const reconcileTaints = stage(
+export const reconcileTaints = milestone(
     "reconciling taints",
     COMMAND_SECONDS,
     (operation: Operation, previous: readonly string[]) => bringTaints(operation, { previous, all: true }),

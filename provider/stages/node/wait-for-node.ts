@@ -5,21 +5,21 @@ import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { requireServiceStays } from "../service/service-stays";
-import { nothingToDo, type Outcome, stage } from "../stage";
+import { milestone, nothingToDo, type Outcome } from "../stage";
 
 const STAGE = "waiting for the Node";
 /** A worker may need a second start until the API server it joins through answers. */
 const RESTARTS_TO_GIVE_UP = 3;
 
 /** Waits until the Node is registered by this machine and, unless `waitFor` is "registered", Ready. A plain controller has no Node. */
-export const waitForNode = stage(
+export const waitForNode = milestone(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     (operation: HostOperation, deadline: Deadline) => untilReady(operation, {}, deadline),
 );
 
 /** The same where its token goes with the wait: a k0s that has not registered by then never would. */
-export const seeNodeJoin = stage(
+export const seeNodeJoin = milestone(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     (operation: HostOperation, deadline: Deadline) => untilReady(operation, { seesItThrough: true }, deadline),

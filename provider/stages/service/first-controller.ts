@@ -11,7 +11,7 @@ import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import type { OperationRecord } from "../../model/host";
 import type { Installation } from "../operation";
 import { markHost } from "../record-operation";
-import { answer, stage } from "../stage";
+import { answer, milestone, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { putContent } from "./file-content";
 import { installWith, writeBlankToken, writeJoinGuard } from "./install-service";
@@ -46,7 +46,7 @@ export const installFirstService = stage("installing k0s", COMMAND_SECONDS, (fou
 });
 
 /** Returns the cluster's ID. */
-export const waitForCluster = stage(
+export const waitForCluster = milestone(
     WAITING,
     ({ timeouts }) => timeouts.etcdJoin,
     async (founder: Founder, deadline: Deadline) => {

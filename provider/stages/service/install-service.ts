@@ -11,7 +11,7 @@ import { CommandError, messageOf } from "../../basics/errors";
 import { namesIn } from "../../model/flags";
 import { NEEDS_TOKEN_AT_START } from "../../model/k0s-version";
 import type { HostOperation, Installation, Machine } from "../operation";
-import { stage } from "../stage";
+import { milestone, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
@@ -132,9 +132,9 @@ async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promi
     return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
 }
 
-export const startService = stage("starting k0s", COMMAND_SECONDS, start);
+export const startService = milestone("starting k0s", COMMAND_SECONDS, start);
 
-export const restartService = stage("restarting k0s", ({ timeouts }) => timeouts.stop, restart);
+export const restartService = milestone("restarting k0s", ({ timeouts }) => timeouts.stop, restart);
 
 /** Enabled as well: an interrupted removal may have disabled it. */
 export async function start({ target, kind, held }: Installation, deadline: Deadline): Promise<void> {

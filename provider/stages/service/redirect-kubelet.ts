@@ -5,7 +5,7 @@ import { RefusedError } from "../../basics/errors";
 import { removedIn } from "../../cluster/removed-controllers";
 import { shareAddress, withPort } from "../../model/addresses";
 import type { HostOperation } from "../operation";
-import { answer, nothingToDo, stage } from "../stage";
+import { answer, milestone, nothingToDo } from "../stage";
 
 const STAGE = "redirecting the kubelet";
 
@@ -16,7 +16,7 @@ const STAGE = "redirecting the kubelet";
  * Only a controller's address is replaced: any other may be the user's load balancer. `listedBefore` holds the stored
  * `cluster.controllers`, which may include a virtual IP, so those addresses are replaced only if they are unreachable.
  */
-export const redirectKubelet = stage(
+export const redirectKubelet = milestone(
     STAGE,
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, lost: HostPort, listedBefore: readonly string[], deadline: Deadline) => {

@@ -11,7 +11,7 @@ import { proveUnchanged } from "../checks/baseline";
 import { restart, start } from "./install-service";
 import { putContent } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
-import { nothingToDo, stage } from "../stage";
+import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const RESTARTING = "restarting k0s";
@@ -36,7 +36,7 @@ export const writeConfigAgain = stage(
  * drop-ins and whether it is enabled. `k0s install --force` would delete the file first: a host that is cut off in between
  * would be one without a service.
  */
-export const rewriteService = stage(
+export const rewriteService = milestone(
     "reinstalling k0s",
     COMMAND_SECONDS,
     async (operation: HostOperation, { unit }: ReinstallPlan, deadline: Deadline) => {
@@ -54,7 +54,7 @@ export const rewriteService = stage(
  * controller. For a controller without a look at the lock, which was stretched for longer than this takes: there may be no API to
  * ask.
  */
-export const putBack = stage(
+export const putBack = milestone(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, { back }: ReinstallPlan, deadline: Deadline) => {
@@ -68,7 +68,7 @@ export const putBack = stage(
 );
 
 /** With what was written. `begun` hears when it is under way; `stopped`: it does not run, and is to be enabled as well. */
-export const restartReinstalled = stage(
+export const restartReinstalled = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (

@@ -4,17 +4,17 @@ import type { Deadline } from "../../basics/deadline";
 import type { Machine } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
 import { putOn } from "../record-operation";
-import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
+import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { takeEnvironment } from "./environment";
 import { handleReport, resetScope } from "./reset-scope";
 import { removeUpgradeFiles } from "../upgrade/binary";
 
 /** Stops and disables the unit, so that nothing restarts k0s between leaving and resetting (observed.md 2). */
-export const stopService = stage("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
+export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
 
 /** The same for a controller whose member is proven to have left etcd. */
-export const stopLeaver = stage(
+export const stopLeaver = milestone(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
     async ({ target, kind }: Machine, deadline: Deadline) => {
@@ -24,7 +24,7 @@ export const stopLeaver = stage(
 );
 
 /** The same, with which its cluster ends. */
-export const stopLastController = stage("stopping the last controller", ({ timeouts }) => timeouts.stop, stop);
+export const stopLastController = milestone("stopping the last controller", ({ timeouts }) => timeouts.stop, stop);
 
 async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void> {
     await target.service("disable", kind, deadline);
@@ -32,7 +32,7 @@ async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void
 }
 
 /** `k0s reset` is best effort, as the matrix has it: what it leaves is cleaned up afterwards, and its reasons are shown. */
-export const resetHost = stage(
+export const resetHost = milestone(
     "resetting",
     ({ timeouts }) => timeouts.reset,
     async (machine: Machine, deadline: Deadline) => {
@@ -74,7 +74,7 @@ export const cleanFolders = stage(
 );
 
 /** Where k0s is not installed there is no more on the host than what a join of ours put there before. */
-export const forgetMachine = stage(
+export const forgetMachine = milestone(
     "removing managed files",
     COMMAND_SECONDS,
     async (machine: Machine, deadline: Deadline) => {

@@ -9,7 +9,7 @@ import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { restart } from "./install-service";
 import { requireServiceStays } from "./service-stays";
-import { stage } from "../stage";
+import { milestone, stage } from "../stage";
 
 const STAGE = "waiting for k0s";
 /** Its counter is that of systemd, which a start by us sets back. */
@@ -59,7 +59,7 @@ async function untilItAnswers(
 }
 
 /** Where its Node never registered: it registers again at the start. */
-export const restartForNode = stage(
+export const restartForNode = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, deadline: Deadline) => {

@@ -4,7 +4,7 @@ import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { type BinarySource, copyFrom, putBinary } from "../files/stage-binary";
 import { downloadRelease } from "../files/release-binary";
 import type { HostOperation, Machine } from "../operation";
-import { answer, nothingToDo, stage } from "../stage";
+import { answer, milestone, nothingToDo } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "staging the new k0s";
@@ -18,7 +18,7 @@ export function previousPath(binary: string): string {
 }
 
 /** Puts the target version beside the running binary, and returns it as a source. It needs no lock, because no service uses that path. */
-export const stageUpgrade = stage(
+export const stageUpgrade = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     async (machine: Machine, { binary, to }: VersionChange, source: BinarySource, deadline: Deadline) => {
@@ -56,7 +56,7 @@ async function holdsTarget({ target, inputs: { k0s } }: Machine, path: string, d
 }
 
 /** k0s keeps running during the swap, so a killed run never leaves a controller stopped. */
-export const swapBinary = stage(
+export const swapBinary = milestone(
     "replacing the k0s binary",
     COMMAND_SECONDS,
     async ({ target, held }: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {

@@ -45,6 +45,8 @@ export class DynamicProvider {
         const script = require.resolve("@pulumi/pulumi/cmd/dynamic-provider");
         const child = spawn(process.execPath, [script, engine], {
             cwd: folder,
+            // Tests time their interruptions by the lines with which stages start.
+            env: { ...process.env, PULUMI_MKE_LOG: "debug" },
             stdio: ["ignore", "pipe", "pipe"],
         });
         const lines = createInterface({ input: child.stdout });
