@@ -15,6 +15,7 @@ import { sdk } from "./program-sdk";
 const CARRIED = [
     ...(["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "registry", "upgrade"] as const),
     ...(["installFlags", "k0sConfig", "environment", "hooks", "adopt", "preflight", "timeouts"] as const),
+    ...(["nodeName", "privateAddress"] as const),
 ];
 
 /** Inputs that themselves wait for the control plane never resolve in time, and the SDK cannot tell which those are. */

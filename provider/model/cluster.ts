@@ -9,6 +9,8 @@ export interface ClusterFacts {
     readonly leaderId: bigint | undefined;
     /** etcd alarms in words, e.g. `NOSPACE on 2f3a…`. */
     readonly alarms: readonly string[];
+    /** Size and quota of the helper's etcd database, in bytes. */
+    readonly etcdSpace?: { readonly size: number; readonly quota: number };
     readonly etcdMembers: readonly EtcdMemberObject[];
     readonly controlNodes: readonly ControlNodeObject[];
     readonly nodes: readonly NodeObject[];
