@@ -69,6 +69,7 @@ const OWN_FIELDS: Readonly<Record<NodeKind, Fields>> = {
         bootstrap: { shape: passes },
         cluster: { shape: clusterSettings },
         kubeconfigFailover: { shape: unlessPending(bool) },
+        kubeconfigTlsServerName: { shape: passes },
     },
     worker: {
         maxUnavailable: { shape: unlessPending(maxUnavailable) },
