@@ -54,6 +54,8 @@ export interface Progress {
     files?: NonNullable<HostMarker["files"]>;
     /** The etcd member that joins, once it was seen; for state, where a join does not get to its end. */
     memberId?: bigint;
+    /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */
+    failingBefore?: readonly string[];
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }
