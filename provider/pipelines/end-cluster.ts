@@ -16,7 +16,7 @@ import { on, pipeline, step } from "./pipeline";
 export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void) => [
     on({ ...host, isLastController: true }, requireResettable),
     runBeforeRemove,
-    step(backUpBefore, "remove"),
+    step(backUpBefore, "destroy"),
     step(proveUnchanged, "removing the last controller"),
     // From here on, a stopped k0s on this host means that the cluster is destroyed, and the next delete only resets the host.
     step(recordRemoval, host, { ...recordOf(host, "remove", host.cluster.helperFacts.memberId), endsCluster: true }),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
+import type { Host } from "../../provider/adapters/host";
 import { EngineGoneError } from "../../provider/basics/engine";
 import { CommandError } from "../../provider/basics/errors";
 import { addController, continueController } from "../../provider/pipelines/add-controller";
@@ -52,6 +53,22 @@ describe("the backups of an operation", () => {
         const world = scene({ helper: { backUp: async () => archive } });
         await backUpBefore(world.operation, "remove");
         assert.ok(world.lines.some((line) => line.includes("omits /run/kms.sock")));
+    });
+
+    it("omit image bundles around membership changes, but not before an upgrade or the last removal", async () => {
+        const requests: string[] = [];
+        const backUp: Host["backUp"] = async ({ name, omitBundles }) => {
+            requests.push(`${name} ${omitBundles === true ? "without bundles" : "complete"}`);
+            return { path: "/b", size: 3, sha256: "ab", without: [] };
+        };
+        for (const change of ["add", "remove", "upgrade", "destroy"] as const)
+            await backUpBefore(scene({ helper: { backUp } }).operation, change);
+        assert.deepEqual(requests, [
+            "c3-before-add without bundles",
+            "c3-before-remove without bundles",
+            "c3-before-upgrade complete",
+            "c3-before-remove complete",
+        ]);
     });
 
     it("are left out where the program says so", async () => {

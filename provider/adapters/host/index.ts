@@ -186,6 +186,8 @@ export interface BackupRequest {
     readonly keep: number;
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
+    /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */
+    readonly omitBundles?: boolean;
 }
 
 export interface BackupArchive {

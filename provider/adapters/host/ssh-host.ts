@@ -188,7 +188,7 @@ class SshHost extends SshView implements Host {
     }
 
     async backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive> {
-        const values = backupValues(request, lines(request.files, this.address));
+        const values = backupValues(request, this.address);
         const answer = await this.change("backup", values, "backing up", "k0s backup failed", deadline);
         return parseBackupAnswer(answer.toString()) ?? Promise.reject(this.unexpected("backing up", "no archive"));
     }

@@ -22,8 +22,17 @@ const BACKUPS_KEPT = 5;
 /** Which of an operation's two backups it is. */
 export interface BackupMoment {
     readonly when: "before" | "after";
-    /** `backup`: none; somebody asked for one. */
-    readonly change: "add" | "remove" | "upgrade" | "backup";
+    /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */
+    readonly change: "add" | "remove" | "destroy" | "upgrade" | "backup";
+}
+
+/** Backups around these changes omit the image bundles, which the remaining controllers still have. */
+export function isMembershipChange(change: BackupMoment["change"]): boolean {
+    return change === "add" || change === "remove";
+}
+
+function inName(change: BackupMoment["change"]): string {
+    return change === "destroy" ? "remove" : change;
 }
 
 /** What a backup needs of an operation. */
@@ -81,9 +90,10 @@ async function makeArchive(
             k0sPath: helperFacts.k0sPath,
             dataDir: helperFacts.dataDir,
             directory: BACKUP_DIRECTORY,
-            name: `${nodeName}-${when}-${change}`,
+            name: `${nodeName}-${when}-${inName(change)}`,
             keep,
             files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
+            omitBundles: isMembershipChange(change),
         },
         deadline,
     );
@@ -95,7 +105,7 @@ async function makeArchive(
 function localName({ when, change }: BackupMoment, nodeName: string, backup: BackupInputs, now: Date): string {
     const time = now.toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const prefix = when === "after" ? "post_" : "";
-    return `${prefix}${time}-${nodeName}-${change}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
+    return `${prefix}${time}-${nodeName}-${inName(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
 }
 
 /** Lets an archive through, and fails at its end unless it is byte for byte what the helper made. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { it } from "mocha";
+import { createHash } from "node:crypto";
+import { describe, it } from "mocha";
 import { parseBackupAnswer } from "../../../provider/adapters/host/backup-answer";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 
@@ -11,6 +12,8 @@ const VALUES = {
     NAME: "c3-before-add",
     KEEP: "5",
     FILES: "",
+    BUNDLES: "omit",
+    MARKER: "/run/marker",
 };
 
 /** A controller whose k0s writes what is in /run/content, and says how it was asked. */
@@ -177,6 +180,53 @@ describeHosts("the program that backs a controller up", () => {
         assert.equal(exitCode, 1);
         assert.equal(stderr, `${DIRECTORY} has 20 MiB of free space, and a backup may need 76 MiB\n`);
         assert.deepEqual(seen, []);
+    });
+
+    describe("with image bundles", () => {
+        const IMAGES = "/var/lib/k0s/images";
+        const BUNDLE = `${IMAGES}/air gap.tar`;
+        const SUM = createHash("sha256").update("layers\n").digest("hex");
+        const KNOWN = "a".repeat(64);
+        /** Its k0s archives the images directory, and notes what the host's first process sees there meanwhile. */
+        const WITH_BUNDLE = `mkdir -m 755 ${IMAGES}; echo layers >'${BUNDLE}'; touch -d @1000 '${BUNDLE}'
+${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /run/content; tar -cf - * | gzip`)}
+`;
+        const RECORD = `tar -xzOf ${DIRECTORY}/*.gz pulumi-mke/image-bundles`;
+        const BUNDLES = `tar -tzf ${DIRECTORY}/*.gz | grep image`;
+
+        it("records their checksums instead of their content, while other processes still see them", () => {
+            // On systemd hosts mounts propagate between namespaces by default.
+            const prepare = `${WITH_BUNDLE}mount --make-rshared /`;
+            const { seen } = backUp({}, prepare, `${BUNDLES}; ${RECORD}; cat /run/seen '${BUNDLE}'`);
+            const record = `${SUM} 7 1000 ${BUNDLE}`;
+            assert.deepEqual(seen, ["pulumi-mke/image-bundles", "images/", record, "air gap.tar", "layers"]);
+        });
+
+        it("reuses a checksum from the marker or the previous backup only if size and time still match", () => {
+            const sumAfter = (prepare: string): string | undefined =>
+                backUp({}, WITH_BUNDLE + prepare, RECORD).seen[0]?.split(" ")[0];
+            const marker = (written: string): string =>
+                `echo '${JSON.stringify({ files: { "/a": `${SUM} 7 1000`, [BUNDLE]: `${KNOWN} ${written}` } })}' >/run/marker`;
+            assert.equal(sumAfter(marker("7 1000")), KNOWN);
+            assert.equal(sumAfter(`echo '${KNOWN} 7 1000 ${BUNDLE}' >${DIRECTORY}/.image-bundles`), KNOWN);
+            assert.equal(sumAfter(marker("7 999")), SUM);
+            assert.equal(sumAfter(marker("8 1000")), SUM);
+            const { seen } = backUp({}, WITH_BUNDLE, `cat ${DIRECTORY}/.image-bundles`);
+            assert.deepEqual(seen, [`${SUM} 7 1000 ${BUNDLE}`]);
+        });
+
+        it("needs no free space for bundles that it omits", () => {
+            const prepare = `${WITH_BUNDLE}mount -t tmpfs -o size=20m tmpfs ${DIRECTORY}; head -c 9000000 /dev/zero >'${BUNDLE}'`;
+            assert.equal(backUp({}, prepare, ":").exitCode, 0);
+            assert.match(backUp({ BUNDLES: "include" }, prepare, ":").stderr, /has 20 MiB of free space/);
+        });
+
+        it("includes them on request, and if the host cannot create a mount namespace", () => {
+            const complete = ["images/", "images/air gap.tar"];
+            assert.deepEqual(backUp({ BUNDLES: "include" }, WITH_BUNDLE, BUNDLES).seen, complete);
+            const denied = "printf '#!/bin/sh\\nexit 1\\n' >/run/fake/unshare; chmod +x /run/fake/unshare";
+            assert.deepEqual(backUp({}, WITH_BUNDLE + denied, BUNDLES).seen, complete);
+        });
     });
 
     it("adds a k0s.yaml where k0s was started with a file of another name, and fails where there is none", () => {

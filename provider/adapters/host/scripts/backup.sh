@@ -1,6 +1,7 @@
 #!/bin/sh
 # in:  K0S, DATA_DIR, DIRECTORY, NAME (what follows the time in the archive's name), KEEP (archives that stay in DIRECTORY,
-#      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line)
+#      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line),
+#      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
 #
 # The archive is that of `k0s backup`, and `k0s restore` takes it. In front of it stand the files it leaves out, below
@@ -8,6 +9,7 @@
 # removed by the next one. k0s makes its own temporary files in there, too: they hold the cluster's keys.
 
 umask 077
+images=$DATA_DIR/images
 
 # Their names end with the process that works on them; an archive to be fetched belongs to none any more.
 remove_leftovers() {
@@ -17,11 +19,47 @@ remove_leftovers() {
     rm -f "$DIRECTORY"/.outgoing-*
 }
 
+# without_bundles COMMAND…: runs it in a mount namespace of its own, in which the images directory is empty. `k0s backup` has no
+# option for this, and takes its paths from the running k0s instead of --data-dir. No other process sees the mount, and it ends
+# with the command. As a slave, the namespace does not keep volumes mounted that the host unmounts meanwhile.
+without_bundles() {
+    # shellcheck disable=SC2016
+    unshare -m --propagation slave sh -c 'mount -o bind "$1" "$2" && shift 2 && exec "$@"' sh "$work/empty" "$images" "$@"
+}
+
+# A host that cannot create the namespace gets a complete backup.
+can_omit_bundles() {
+    [ "${BUNDLES:-}" = omit ] && [ -n "$(ls -A "$images/" 2>/dev/null)" ] &&
+        mkdir -p "$work/empty" && chmod "$(stat -L -c %a "$images")" "$work/empty" && without_bundles true 2>/dev/null
+}
+
+# Lines `<sha256> <size> <mtime> <path>`, from the marker and from the previous backup.
+known_checksums() {
+    grep -s -o '"/[^"]*": *"[0-9a-f]\{64\} [0-9]* [0-9]*"' "${MARKER:-}" | sed 's/^"\(.*\)": *"\(.*\)"$/\2 \1/'
+    cat "$DIRECTORY/.image-bundles" 2>/dev/null || true
+}
+
+# Lists the omitted bundles in the same format. A copy of the list stays on the host, so a bundle is hashed at most once.
+record_bundles() {
+    record=$work/tree/pulumi-mke/image-bundles
+    known=$(known_checksums)
+    find "$images/" ! -type d | sort | while IFS= read -r bundle; do
+        [ -f "$bundle" ] || continue
+        entry="$(stat -L -c '%s %Y' "$bundle") $bundle"
+        sum=$(printf '%s\n' "$known" | ENTRY=$entry awk 'substr($0, 66) == ENVIRON["ENTRY"] { sum = $1 } END { print sum }')
+        [ -n "$sum" ] || sum=$(sha256_of "$bundle")
+        printf '%s %s\n' "$sum" "$entry"
+    done >"$record"
+    cp "$record" "$work/image-bundles"
+    mv "$work/image-bundles" "$DIRECTORY/.image-bundles"
+}
+
 # What the snapshot, the archive and its compressed form may take together, in KiB.
 space_needed() {
     database=$(stat -c %s "$DATA_DIR/etcd/member/snap/db" 2>/dev/null) || database=0
     set --
     for part in pki manifests images helmhome; do
+        [ "$part" != images ] || [ -z "$omits_bundles" ] || continue
         [ ! -d "$DATA_DIR/$part" ] || set -- "$@" "$DATA_DIR/$part"
     done
     rest=0
@@ -98,7 +136,9 @@ pack_tree() {
 
 run_k0s() {
     code=0
-    TMPDIR=$work "$K0S" backup --data-dir="$DATA_DIR" --save-path=- >>"$work/archive" 2>"$work/log" || code=$?
+    set -- env TMPDIR="$work" "$K0S" backup --data-dir="$DATA_DIR" --save-path=-
+    [ -z "$omits_bundles" ] || set -- without_bundles "$@"
+    "$@" >>"$work/archive" 2>"$work/log" || code=$?
     [ "$code" -eq 0 ] && return 0
     tail -n 12 "$work/log" >&2
     exit "$code"
@@ -127,11 +167,14 @@ done
 mkdir -p "$DIRECTORY"
 chmod 0700 "$DIRECTORY"
 remove_leftovers
-require_space
 work=$DIRECTORY/.unfinished-$$
-mkdir "$work" "$work/tree" "$work/tree/pulumi-mke" "$work/tree/pulumi-mke/files"
 trap 'rm -rf "$work"' EXIT
 trap 'exit 143' HUP INT TERM
+omits_bundles=''
+! can_omit_bundles || omits_bundles=yes
+require_space
+mkdir -p "$work/tree/pulumi-mke/files"
+[ -z "$omits_bundles" ] || record_bundles
 take_configuration
 take_unit
 take_files
