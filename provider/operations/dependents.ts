@@ -7,6 +7,7 @@ import { inputsOnHost } from "../decide/host/layout";
 import { needsPinnedHostKey, pendingUpgrade, type Skipped } from "../decide/plans/dependents";
 import { check } from "../inputs/check";
 import { withLogins } from "../inputs/controllers";
+import { bundlesOf } from "../model/image-bundles";
 import { type GivenInputs, kindOf, type NodeInputs } from "../model/inputs";
 import type { DeclaredDependent } from "../model/intent";
 import { upgradeTarget } from "../model/upgrade";
@@ -16,6 +17,9 @@ import { resourceName } from "../state/outputs";
 import { glanceSeconds, logOf, openTarget, probeTarget, type Session } from "./session";
 
 const PARALLEL_PROBES = 64;
+
+const BUNDLES_ARE_LATE =
+    "warning: its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
 /** The dependent's checked inputs, with the controller's `cluster`. */
 export function inputsOfDependent(
@@ -57,7 +61,10 @@ export async function dependentUpgrades(session: Session): Promise<DependentUpgr
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
         const upgrade = await queue.run(() => upgradeOf(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
-        warnNotPrepared(prefixedLog(resourceName({ owner: dependent.owner })), upgrade.skipped);
+        const log = prefixedLog(resourceName({ owner: dependent.owner }));
+        warnNotPrepared(log, upgrade.skipped);
+        const inputs = inputsOfDependent(dependent, session.inputs);
+        if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.line(BUNDLES_ARE_LATE, "quiet");
         return [];
     });
     return (await Promise.all(upgrades)).flat();
@@ -72,6 +79,6 @@ async function upgradeOf(
     if (upgradeTarget(inputs) === undefined) return undefined;
     const machine = await openDependent(inputs);
     if ("skipped" in machine) return machine;
-    const change = pendingUpgrade(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
-    return change === undefined || "skipped" in change ? change : { machine, change };
+    const pending = pendingUpgrade(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
+    return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };
 }

@@ -1,22 +1,24 @@
 import type { HostView } from "../adapters/host";
 import { bothEnd } from "../basics/both-end";
-import { MkeError, reasonOf } from "../basics/errors";
+import { MkeError, reasonOf, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
+import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
-import { checkFiles } from "../stages/files/program-files";
+import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
-import type { HostOperation, Machine } from "../stages/operation";
+import type { HostOperation, Installation, Machine } from "../stages/operation";
+import { action } from "../stages/stage";
 import { stageUpgrade } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
-import { concurrently, pipeline, Result, step, type Steps } from "./pipeline";
+import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
+import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
 import type { NodeUpgrade } from "./upgrade-node";
 
 /** A node whose own update starts only after this controller's. */
-export interface DependentUpgrade {
+export interface DependentUpgrade extends Preparation {
     readonly machine: Machine;
-    readonly change: VersionChange;
 }
 
 /** Whom the first controller checks before it restarts. */
@@ -49,10 +51,36 @@ export const prepareUpgrade = pipeline(
                     onEach(withSource, stageAndValidate),
                 ),
                 onEach(withoutSource, stageAndValidate),
+                step(supplyImages, dependents),
             ]
         );
     },
 );
+
+/** The first upgraded controller rolls k0s's DaemonSets to new images on every node, so no node can wait for its own turn. */
+const supplyImages = pipeline((own: Machine, dependents: readonly DependentUpgrade[]) => {
+    const queue = new Queue(PARALLEL_COPIES);
+    const copyInTurn = action((receiver: Installation) => queue.run(() => putFiles(receiver)), putFiles.titles);
+    const supply = (machine: Machine): Steps<unknown> =>
+        on(bundleReceiver(machine), around<Installation>(stopRolloutOnFailure, [copyInTurn, waitForImport]));
+    return concurrently<unknown>(supply(own), ...dependents.map(({ machine }) => supply(machine)));
+});
+
+/** A refusal is never retried or mistaken for an unreachable cluster. */
+async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void>): Promise<void> {
+    try {
+        await run();
+    } catch (error) {
+        if (!(error instanceof MkeError)) throw error;
+        throw new RefusedError({
+            ...error.details,
+            host: target.address,
+            advice: `${error.details.advice ?? ""} k0s was not restarted: every node needs its image bundles first.`.trim(),
+            topic: "upgrade-refused",
+            cause: error,
+        });
+    }
+}
 
 /** Only a refusal stops the rollout. After any other failure, the node's own update tries again. */
 function onEach(
@@ -61,7 +89,7 @@ function onEach(
 ): Steps<unknown> {
     const queue = new Queue(PARALLEL_COPIES);
     const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
-        pipeline<Machine>(() => steps(change))(machine).catch((error: unknown) => {
+        pipeline<Machine>(() => change && steps(change))(machine).catch((error: unknown) => {
             if (!(error instanceof MkeError)) throw error;
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Only the first refusal becomes the error.

@@ -7,6 +7,8 @@ export interface HostMaterial {
     describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]>;
     /** Paths of the files in a directory and in its directories; none where there is no such directory. */
     list(directory: string, deadline: Deadline): Promise<readonly string[]>;
+    /** Those of the image bundles that the running k0s has imported since their last modification. Fails if containerd is unreachable. */
+    importedBundles(k0s: string, paths: readonly string[], deadline: Deadline): Promise<readonly string[]>;
     /** Makes the missing ones, for root; outer ones first. */
     makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void>;
     /** Gives files and directories their owner and group, by name; fails where the host has no such name. */

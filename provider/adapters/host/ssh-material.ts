@@ -44,6 +44,13 @@ export class SshMaterial implements HostMaterial {
         return linesOf(answer);
     }
 
+    async importedBundles(k0s: string, paths: readonly string[], deadline: Deadline): Promise<readonly string[]> {
+        const values = { K0S: k0s, FILES: this.joined(paths) };
+        const output = linesOf(await this.run("imported-bundles", values, "listing images", "failed", deadline));
+        const sources = output.slice(paths.length).map(importTimes);
+        return paths.filter((path, index) => sources.some((times) => times.get(path) === Number(output[index])));
+    }
+
     async makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void> {
         if (directories.length === 0) return;
         const wanted = directories.map(({ path, mode }) => `${octal(mode)} ${path}`);
@@ -138,4 +145,14 @@ export class SshMaterial implements HostMaterial {
 
 function named(names: readonly string[]): string[] {
     return names.filter((name) => !NUMBER.test(name));
+}
+
+/** By path, the modification time that a bundle had when it was imported, in seconds since 1970. */
+function importTimes(label: string): ReadonlyMap<string, number> {
+    try {
+        const times = Object.entries(JSON.parse(label) as Record<string, string>);
+        return new Map(times.map(([path, time]) => [path, Math.floor(Date.parse(time) / 1000)]));
+    } catch {
+        return new Map();
+    }
 }

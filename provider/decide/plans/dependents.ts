@@ -1,5 +1,6 @@
 /** What a controller may do on the host of a node that waits for it. That node's own operation decides again (safety.md 28). */
 import type { HostFacts } from "../../model/host";
+import { bundlesOf } from "../../model/image-bundles";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import { hasProxyCredentials } from "../../model/proxy";
@@ -22,22 +23,29 @@ export interface Skipped {
     readonly skipped: string;
 }
 
-/** undefined if the host has no k0s service that is behind the node's target. */
+/** `change` is undefined for a node that keeps its version: it still needs the images of the controllers' new DaemonSets. */
+export interface Preparation {
+    readonly change: VersionChange | undefined;
+}
+
+/** undefined if the host has no k0s service with the opt-in, or needs neither a new version nor image bundles. */
 export function pendingUpgrade(
     host: HostFacts,
     inputs: NodeInputs,
     clusterId: string,
-): VersionChange | Skipped | undefined {
+): Preparation | Skipped | undefined {
     const from = installedVersion(host);
     const to = upgradeTarget(inputs);
     const binary = host.units[kindOf(inputs.role)]?.args[0];
-    if (from === undefined || to === undefined || binary === undefined || !isOlder(from, to)) return undefined;
+    if (from === undefined || to === undefined || binary === undefined) return undefined;
+    const change = isOlder(from, to) ? { from, to, binary } : undefined;
+    if (change === undefined && Object.keys(bundlesOf(inputs)).length === 0) return undefined;
     const marker = markerOf(host);
     if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
         return { skipped: "the host is not marked as this resource's node" };
     if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
     const refusal = checkGuards({ host });
-    return refusal === undefined ? { from, to, binary } : { skipped: refusal.what };
+    return refusal === undefined ? { change } : { skipped: refusal.what };
 }
 
 export function isUnclaimed(host: HostFacts): boolean {

@@ -8,7 +8,9 @@ import { LocalFileError, RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { wantedSum } from "../../model/files";
+import { isBundle, partialDirectory, previousBundle } from "../../model/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
+import { isOlder } from "../../model/k0s-version";
 import type { Installation } from "../operation";
 import { filesNoted, noteFiles, putOn } from "../record-operation";
 import { milestone, nothingToDo, onlyWhere, stage, withWarning } from "../stage";
@@ -59,6 +61,7 @@ export const putFiles = onlyWhere(
             const { target, held } = operation;
             const { write, keep, directories } = await planFiles(operation, COPYING, deadline);
             await held.prove();
+            for (const { path, isNew } of write) if (!isNew) await keepPreviousBundle(operation, path, deadline);
             const noted = { ...filesNoted(operation), ...Object.fromEntries(keep.map((one) => [one.path, one.noted])) };
             if (write.length > 0) {
                 const begun = Object.fromEntries(write.map(({ path, sum }) => [path, `${sum} 0 0`]));
@@ -85,7 +88,10 @@ export const dropFiles = onlyWhere(
         "removing files",
         COMMAND_SECONDS,
         async (operation: Installation, before: NodeInputs["files"], deadline: Deadline) => {
-            const gone = dropped(operation, before);
+            const unwanted = dropped(operation, before);
+            const needed = await bundlesInUse(operation, unwanted, deadline);
+            const gone = unwanted.filter((path) => !needed.includes(path));
+            if (gone.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
             const above = gone.flatMap(directoriesAbove);
             const directories = (putOn(operation)?.directories ?? []).filter((path) => above.includes(path));
             await operation.held.prove();
@@ -103,6 +109,31 @@ export const dropFiles = onlyWhere(
 function dropped(operation: Installation, before: NodeInputs["files"]): string[] {
     const named = new Set([...Object.keys(before), ...Object.keys(filesNoted(operation))]);
     return [...named].filter((path) => !(path in operation.inputs.files) && isOurs(operation, path));
+}
+
+/** The image bundles among the paths, while the node's upgrade is pending. Without its file, an image may be garbage collected. */
+async function bundlesInUse(operation: Installation, paths: readonly string[], deadline: Deadline): Promise<string[]> {
+    const { inputs, hostFacts, kind, target } = operation;
+    const bundles = paths.filter((path) => isBundle(path, inputs));
+    const binary = hostFacts.units[kind]?.args[0];
+    if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
+    const to = inputs.k0s.version;
+    // `withJoinVersion` removes the target while the controllers are older.
+    if (to === undefined) return bundles;
+    // The host's facts may predate the upgrade.
+    return isOlder((await target.k0sVersion(binary, deadline)) ?? to, to) ? bundles : [];
+}
+
+/** Renames a bundle that is in use and about to be replaced. The marker lists the new name, so `dropFiles` removes it later. */
+async function keepPreviousBundle(operation: Installation, path: string, deadline: Deadline): Promise<void> {
+    const previous = previousBundle(path);
+    if (operation.hostFacts.files?.[previous] !== undefined) return;
+    if ((await bundlesInUse(operation, [path], deadline)).length === 0) return;
+    const noted = filesNoted(operation);
+    const entry = noted[path];
+    if (entry === undefined) return;
+    await noteFiles(operation, { ...noted, [previous]: entry }, { files: [previous] }, deadline);
+    await operation.target.moveFile(path, previous, deadline);
 }
 
 /** Files may have several GB: what the probe knows of ours is not read again. */
@@ -169,13 +200,16 @@ async function put(
     deadline: Deadline,
 ): Promise<string> {
     const heard = deadline.heardBy((seen) => deadline.tell(`${path.path}: ${seen}`));
+    const { inputs, target } = operation;
+    const partial = isBundle(path.path, inputs) ? partialDirectory(inputs) : undefined;
+    if (partial !== undefined) await target.material.makeDirectories([{ path: partial, mode: 0o700 }], deadline);
     const destination = { ...ownedNow(operation, path), isNew };
-    const { source, content } = file;
-    if (source === undefined) {
-        const bytes = Buffer.from(content ?? "");
-        return operation.target.putFile(destination, Readable.from([bytes]), { size: bytes.length, sha256 }, heard);
-    }
-    return readShared(source, COPYING, ({ size, content: stream }) =>
-        operation.target.putFile(destination, stream, { size, sha256 }, heard),
-    );
+    const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
+        target.putFile(destination, content, { size, sha256 }, heard);
+    const bytes = Buffer.from(file.content ?? "");
+    const written = await (file.source === undefined
+        ? send({ size: bytes.length, content: Readable.from([bytes]) })
+        : readShared(file.source, COPYING, send));
+    if (partial !== undefined) await target.material.remove([], [partial], deadline);
+    return written;
 }

@@ -166,6 +166,7 @@ describe("the guard of an operation", () => {
             "journal",
             "describe-files",
             "list-files",
+            "imported-bundles",
             "unknown-names",
             "selinux-rules",
             "find-units",

@@ -24,7 +24,7 @@ describe("preparing the host of a dependent node", () => {
     it("stages an upgrade only on this resource's own node, with the opt-in", () => {
         const target = (marked = {}, more = {}) =>
             pendingUpgrade(workerHost("w1", { marker: { ...OWN, ...marked } }), inputs(more), OWN.clusterId);
-        assert.deepEqual(target(), { from: BINARY.version, to: TARGET, binary: BINARY.path });
+        assert.deepEqual(target(), { change: { from: BINARY.version, to: TARGET, binary: BINARY.path } });
         for (const marked of [
             { owner: "a/b/c/d" },
             { clusterId: "other" },

@@ -64,8 +64,9 @@ export const sha256: Program = ({ files }, values) => {
 export const uploadBegin: Program = (host, values) => {
     const path = values.get("FILE");
     notDirectory(host, path);
-    const directory = parentOf(path);
-    removeUploads(host.files, directory);
+    const partial = `${parentOf(path)}/.pulumi-mke-partial`;
+    const directory = host.files.isDirectory(partial) ? partial : parentOf(path);
+    for (const one of [parentOf(path), directory]) removeUploads(host.files, one);
     const temporary = `${directory}/${TEMPORARY}${host.world.random.word(6)}`;
     host.files.write(temporary, "", 0o600);
     return temporary;

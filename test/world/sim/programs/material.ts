@@ -26,6 +26,18 @@ export const listFiles: Program = ({ files }, values) => {
         .join("");
 };
 
+/** The content of a bundle that k0s cannot import. It imports any other at once. */
+export const CORRUPT_BUNDLE = "not an image archive";
+
+export const importedBundles: Program = ({ files }, values) => {
+    const paths = values.lines("FILES");
+    const modified = (path: string): number => Number(files.written(path).split(" ")[1]);
+    const labels = paths
+        .filter((path) => files.isFile(path) && files.text(path) !== CORRUPT_BUNDLE)
+        .map((path) => JSON.stringify({ [path]: new Date(modified(path) * 1000) }));
+    return [...paths.map(modified), ...labels, ""].join("\n");
+};
+
 export const makeDirectories: Program = ({ files }, values) => {
     for (const line of values.lines("DIRECTORIES")) {
         const [mode = "", ...rest] = line.split(" ");

@@ -1,0 +1,30 @@
+/**
+ * k0s imports every entry of `<dataDir>/images`, hidden ones included, at each start and 10 s after the directory last changed. It pins
+ * the images against garbage collection for as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go).
+ */
+import { posix } from "node:path";
+import type { NodeInputs } from "./inputs";
+
+export function imagesDirectory({ dataDir }: Pick<NodeInputs, "dataDir">): string {
+    return posix.join(dataDir, "images");
+}
+
+export function isBundle(path: string, inputs: Pick<NodeInputs, "dataDir">): boolean {
+    return posix.dirname(path) === imagesDirectory(inputs);
+}
+
+/** The entries of `files` that k0s imports. A controller without a kubelet imports nothing. */
+export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">): NodeInputs["files"] {
+    if (inputs.role === "controller") return {};
+    return Object.fromEntries(Object.entries(inputs.files).filter(([path]) => isBundle(path, inputs)));
+}
+
+/** While it exists, unfinished uploads go there (upload-begin.sh). k0s does not descend into it, and it is on the same file system as the bundles. */
+export function partialDirectory(inputs: Pick<NodeInputs, "dataDir">): string {
+    return posix.join(imagesDirectory(inputs), ".pulumi-mke-partial");
+}
+
+/** Where a replaced bundle stays until the node is upgraded. */
+export function previousBundle(path: string): string {
+    return `${path}.pulumi-mke-previous`;
+}

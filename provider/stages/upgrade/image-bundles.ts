@@ -1,0 +1,51 @@
+import { type Deadline, waitFor } from "../../basics/deadline";
+import { counted } from "../../basics/text";
+import { markerOf } from "../../decide/state/identity";
+import { flagValue } from "../../model/flags";
+import { bundlesOf } from "../../model/image-bundles";
+import { type Installation, type Machine, newProgress } from "../operation";
+import { nothingToDo, stage } from "../stage";
+
+const IMPORTING = "waiting for the image import";
+
+/**
+ * The node as its marker describes it, with only the image bundles among its files; undefined if it has none. No lock is needed: only
+ * the marker's owner writes these files, and each write checks that the marker still has this token (safety.md 28).
+ */
+export function bundleReceiver(machine: Machine): Installation | undefined {
+    const marker = markerOf(machine.hostFacts);
+    const files = bundlesOf(machine.inputs);
+    if (marker === undefined || Object.keys(files).length === 0) return undefined;
+    const { owner, token, nodeName, clusterId } = marker;
+    const unlocked = (): Promise<void> => Promise.resolve();
+    return {
+        ...machine,
+        ...{ token, nodeName, peerAddress: machine.inputs.host, begunBefore: false, progress: newProgress() },
+        inputs: { ...machine.inputs, owner, files },
+        held: { prove: unlocked, record: unlocked, found: undefined },
+        cluster: { config: undefined, helperFacts: { clusterId } },
+    };
+}
+
+/** k0s only logs a bundle that it cannot import, so containerd's image labels are the evidence. */
+export const waitForImport = stage(
+    IMPORTING,
+    ({ timeouts }) => timeouts.ready,
+    async ({ target, inputs, kind, hostFacts: { units, status } }: Machine, deadline: Deadline) => {
+        const [binary, ...flags] = units[kind]?.args ?? [];
+        if (binary === undefined || status.state !== "answers") return nothingToDo("k0s imports when it starts");
+        if (flagValue(flags, "--cri-socket") !== undefined) return nothingToDo("k0s does not run containerd");
+        const bundles = Object.keys(bundlesOf(inputs));
+        return waitFor({
+            ...{ stage: IMPORTING, host: target.address, deadline, interval: 1000 },
+            advice: "Search k0s's log on the host for `OCI bundle`. Each file in the images directory must be an image archive; `touch` one to import it again.",
+            look: async () => {
+                const imported = await target.material.importedBundles(binary, bundles, deadline);
+                const missing = bundles.filter((path) => !imported.includes(path));
+                return missing.length === 0
+                    ? { done: counted(bundles.length, "bundle") }
+                    : { seen: `containerd has no image from ${missing.join(", ")}` };
+            },
+        });
+    },
+);

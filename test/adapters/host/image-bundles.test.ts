@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { it } from "mocha";
+import { SshMaterial } from "../../../provider/adapters/host/ssh-material";
+import { Deadline } from "../../../provider/basics/deadline";
+import { describeHosts, inNamespace } from "../../world/support/namespace";
+
+const row = (sources: Record<string, string>): string =>
+    "quay.io/k0sproject/pause:3.10 application/vnd.oci.image.index.v1+json sha256:ee65 312.9 KiB linux/amd64 " +
+    `io.cri-containerd.image=managed,io.cri-containerd.pinned=pinned,io.k0sproject.ocibundle-paths=${JSON.stringify(sources)} `;
+
+describeHosts("image bundles on a host", () => {
+    it("counts a bundle as imported only if an image's label has its current modification time", async () => {
+        const setup = `for name in 'a b' replaced new; do touch -d '2026-01-01T10:00:00Z' "/run/$name.tar"; done
+cat >/run/fake/k0s <<'END OF K0S'
+#!/bin/sh
+[ "$*" = 'ctr images list' ] || exit 2
+echo 'REF TYPE DIGEST SIZE PLATFORMS LABELS'
+echo '${row({ "/run/a b.tar": "2026-01-01T12:00:00.987654321+02:00", "/run/replaced.tar": "2025-01-01T10:00:00Z" })}'
+END OF K0S
+chmod +x /run/fake/k0s`;
+        const material = new SshMaterial("host", async (name, values) =>
+            Buffer.from(inNamespace(name, values, setup, ":").said),
+        );
+        const paths = ["/run/replaced.tar", "/run/a b.tar", "/run/new.tar"];
+        assert.deepEqual(await material.importedBundles("/run/fake/k0s", paths, Deadline.after(1000)), [paths[1]]);
+    });
+
+    it("uploads into the directory for partial files, and removes what a killed upload left there", () => {
+        const partial = "/run/images/.pulumi-mke-partial";
+        const setup = `mkdir -p ${partial}; : >${partial}/.pulumi-mke-upload-killed`;
+        const { said, seen } = inNamespace(
+            "upload-begin",
+            { FILE: "/run/images/a.tar" },
+            setup,
+            "find /run/images -type f",
+        );
+        assert.ok(said.startsWith(`${partial}/`), said);
+        assert.deepEqual(seen, [said]);
+    });
+});

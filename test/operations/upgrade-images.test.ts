@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import type { Bag } from "../../provider/model/bag";
+import { newRun } from "../world/support/provider";
+import { CORRUPT_BUNDLE } from "../world/sim/programs/material";
+import { K0S_VERSION } from "../world/sim";
+import { World } from "../world/support/interruption";
+import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
+
+const IMAGES = "/var/lib/k0s/images";
+const bundle = (name: string, content: string): Bag => ({ files: { [`${IMAGES}/${name}`]: { content } } });
+
+describe("image bundles in an upgrade", function () {
+    this.timeout("3m");
+    let world: World;
+    let nodes: Record<"c1" | "w1", { id: string; outs: Bag }>;
+    afterEach(() => world.close());
+
+    async function start(): Promise<Bag> {
+        world = await World.start(["w1"]);
+        const create = async (name: string): Promise<{ id: string; outs: Bag }> => {
+            const { id, outs } = await world.create(name);
+            return { id, outs: await world.update(name, id, outs, bundle("a.tar", "old")) };
+        };
+        nodes = { c1: await create("c1"), w1: await create("w1") };
+        return upgradeTo(world.sim, NEXT_PATCH);
+    }
+
+    async function update(name: "c1" | "w1", inputs: Bag): Promise<void> {
+        nodes[name].outs = await world.update(name, nodes[name].id, nodes[name].outs, inputs);
+    }
+
+    /** As the first node of a control plane, whose worker the engine has not started yet. */
+    function updateController(own: Bag, worker = own): Promise<void> {
+        const { owner, host, connection, preflight } = world.inputs("w1");
+        const dependents = [{ kind: "worker", owner, inputs: { host, connection, preflight, ...worker } }];
+        return update("c1", { ...own, lifecycle: { component: "cp" }, intent: { dependents } });
+    }
+
+    function imagesOn(name: string): (string | undefined)[] {
+        const { files } = world.sim.find(name);
+        return files
+            .list(IMAGES)
+            .map((file) => files.text(`${IMAGES}/${file}`))
+            .sort();
+    }
+
+    for (const [title, name] of [
+        ["a new name", "b.tar"],
+        ["the old name", "a.tar"],
+    ] as const) {
+        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node is upgraded`, async () => {
+            const inputs = { ...(await start()), ...bundle(name, "new") };
+            const atRestart: unknown[] = [];
+            world.sim.onEvent((event) => void (isRestart(event) && atRestart.push(["c1", "w1"].map(imagesOn))));
+
+            await updateController(inputs);
+            await update("w1", inputs);
+
+            const both = ["new", "old"];
+            assert.deepEqual(atRestart, [
+                [both, both],
+                [["new"], both],
+            ]);
+            assert.deepEqual(imagesOn("w1"), ["new"]);
+            for (const node of ["c1", "w1"] as const)
+                assert.deepEqual((await world.refresh(node, nodes[node]))["drift"], []);
+            const uploads = world.sim.events.filter(({ what, host }) => what === "upload-finish" && host === "w1");
+            assert.deepEqual(
+                uploads.map(({ values }) => values?.["TEMPORARY"]?.replace(/[^/]*$/, "")),
+                [`${IMAGES}/.pulumi-mke-partial/`, `${IMAGES}/.pulumi-mke-partial/`],
+            );
+        });
+    }
+
+    it("copies the bundle to a worker that keeps its version", async () => {
+        const inputs = { ...(await start()), ...bundle("b.tar", "new") };
+        await updateController(inputs, { ...inputs, k0s: { version: K0S_VERSION } });
+        assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+    });
+
+    it("keeps the old bundle of a deferred worker, and restores it when the program is reverted", async () => {
+        const target = await start();
+        await update("w1", { ...target, ...bundle("a.tar", "new") });
+        assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+        await update("w1", bundle("a.tar", "old"));
+        assert.deepEqual(imagesOn("w1"), ["old"]);
+    });
+
+    it("restarts nothing after a failed transfer to a worker, and completes in the next run", async () => {
+        const inputs = { ...(await start()), ...bundle("a.tar", "new") };
+        const { failing, address } = world.sim.find("w1");
+        failing.set("upload-finish", "No space left on device");
+        await assert.rejects(updateController(inputs), {
+            topic: "upgrade-refused",
+            message: new RegExp(`a\\.tar on ${address}[^]*No space left`),
+        });
+        assert.deepEqual(world.sim.events.filter(isRestart), []);
+
+        failing.clear();
+        newRun();
+        await updateController(inputs);
+        assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+    });
+
+    it("restarts nothing while a worker's k0s cannot import its bundle", async () => {
+        const target = await start();
+        const worker = { ...target, ...bundle("b.tar", CORRUPT_BUNDLE), timeouts: { ready: 1 } };
+        await assert.rejects(updateController({ ...target, ...bundle("b.tar", "new") }, worker), {
+            topic: "upgrade-refused",
+            message: /containerd has no image from \S+b\.tar/,
+        });
+        assert.deepEqual(world.sim.events.filter(isRestart), []);
+    });
+});
