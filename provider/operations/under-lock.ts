@@ -150,6 +150,7 @@ export function operationOf(
         begunBefore: begun || hasBegun(session, situation, { state: { token }, record: held.found }),
         token,
         progress: node.progress,
+        backups: node.run.backups.of(cluster.helperFacts.clusterId),
         takingTurnToDrain: (action) => withLock(requestFor(session, { drain: inputs.drain.concurrency }), action),
         whileAway: (action) => whileAway(locked, situation, action),
     };

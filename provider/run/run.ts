@@ -1,6 +1,7 @@
 import { addressesOf, isSameMachine, shareAddress } from "../model/addresses";
 import type { Bag } from "../model/bag";
 import type { HostFacts } from "../model/host";
+import { KnownBackups } from "./backups";
 import { Beside } from "./beside";
 import { KnownControllers } from "./known-controllers";
 import { KnownWorkers } from "./known-workers";
@@ -30,6 +31,7 @@ interface PrefetchedBinary {
 export class Run {
     readonly controllers = new KnownControllers();
     readonly workers = new KnownWorkers();
+    readonly backups = new KnownBackups();
     readonly tokens = new Tokens();
     readonly permissions = new Permissions();
     readonly program = new Program();

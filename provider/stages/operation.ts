@@ -1,4 +1,5 @@
 import type { Host } from "../adapters/host";
+import type { RunBackups } from "../model/backups";
 import type { ClusterFacts } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
@@ -25,6 +26,8 @@ export interface Operation {
     /** Ownership token of the resource (safety.md 6). */
     readonly token: string;
     readonly progress: Progress;
+    /** Shared by all operations of this run on this cluster. */
+    readonly backups: RunBackups;
     /** It removes or replaces a dead node: other broken nodes do not block it (safety.md 25). */
     readonly isRepair?: boolean;
     /** It may remove this node only while it is provably dead (safety.md 25). */

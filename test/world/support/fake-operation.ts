@@ -141,6 +141,7 @@ export function scene(options: SceneOptions = {}): Scene {
         peerAddress: address(name),
         token: TOKEN,
         progress: newProgress(),
+        backups: {},
         begunBefore: options.begunBefore ?? false,
         takingTurnToDrain: (action) => action({ prove: async () => undefined }),
         whileAway: (action) => action(),
