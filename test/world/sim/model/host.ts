@@ -14,7 +14,7 @@ export interface HostOptions {
     readonly hostName?: string;
     readonly machineId?: string;
     /** Go's names; default `amd64`. */
-    readonly arch?: "amd64" | "arm64";
+    readonly arch?: "amd64" | "arm64" | "arm";
     readonly osRelease?: string;
     readonly cpus?: number;
     readonly memoryMiB?: number;

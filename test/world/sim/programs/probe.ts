@@ -8,7 +8,7 @@ import { versionOfProgram } from "../model/k0s-program";
 import { parse } from "yaml";
 import type { Program, Values } from "./program";
 
-const MACHINES = { amd64: "x86_64", arm64: "aarch64" } as const;
+const MACHINES = { amd64: "x86_64", arm64: "aarch64", arm: "armv7l" } as const;
 const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
 
 type Line = readonly [key: string, value: string | number];
