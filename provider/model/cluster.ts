@@ -26,6 +26,8 @@ export interface ClusterFacts {
     readonly resolved?: Readonly<Record<string, readonly string[]>>;
     /** Read from the workers themselves, by Node name. Overrides the Node's annotation. */
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
+    /** By Node name, the API servers in the worker ConfigMap of each Node that is a minor version behind the controllers. */
+    readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
     /** Virtual IPs of k0s's control plane load balancing; they move to another controller when their holder leaves. */
     readonly virtualAddresses?: readonly string[];
 }

@@ -1,6 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { MkeConfigObject, MkeReleaseObject, PatchOperation, PlanObject, WorkloadObject } from "../../model/mke";
+import type { WorkerConfig } from "../../model/worker-config";
 
 /** The Kubernetes API of one controller, by its admin certificate through SSH. It does and never decides. */
 export interface Kube {
@@ -194,8 +195,8 @@ export interface MkeKube {
     workloads(namespace: string): Promise<readonly WorkloadObject[]>;
     /** As `kubectl rollout restart`; `at` in RFC 3339. */
     restart(workload: WorkloadObject, at: string): Promise<void>;
-    /** Whether k0s has published this worker profile for that version. */
-    hasWorkerProfile(profile: string, k0sVersion: string): Promise<boolean>;
+    /** undefined unless k0s has published this worker profile for that minor version. */
+    workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined>;
     /** Plans of k0s's autopilot. */
     plans(): Promise<readonly PlanObject[]>;
     /** Content (secret) of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`; undefined where there is none. */

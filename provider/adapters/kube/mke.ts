@@ -12,7 +12,8 @@ import { type Tree, treeOf } from "../tree";
 import { type Calls, type CustomKind, unless } from "./calls";
 import { KubeError } from "./errors";
 import { Fields } from "./fields";
-import { minorOf } from "../../model/k0s-version";
+import type { WorkerConfig } from "../../model/worker-config";
+import { readWorkerConfig } from "./worker-config";
 
 const MKE_NAMESPACE = "mke";
 const MKE: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };
@@ -89,13 +90,8 @@ export class MkeClient implements MkeKube {
         });
     }
 
-    async hasWorkerProfile(profile: string, k0sVersion: string): Promise<boolean> {
-        const version = minorOf(k0sVersion);
-        if (version === undefined) return false;
-        const name = `worker-config-${profile}-${version.major}.${version.minor}`;
-        return (
-            (await this.calls.find(({ get }) => get(`/api/v1/namespaces/kube-system/configmaps/${name}`))) !== undefined
-        );
+    workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined> {
+        return readWorkerConfig(this.calls, profile, k0sVersion);
     }
 
     async dockerConfig(secretName: string): Promise<string | undefined> {

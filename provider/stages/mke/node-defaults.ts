@@ -25,7 +25,8 @@ async function readFacts({ inputs, cluster: { kube, helperFacts } }: Context): P
     if (config === undefined) return undefined;
     const { args: helperArgs = [], k0sVersion } = helperFacts;
     const hasProfile =
-        usesMkeProfile(helperArgs) || (await kube.mke.hasWorkerProfile(defaultProfile(inputs.role), k0sVersion));
+        usesMkeProfile(helperArgs) ||
+        (await kube.mke.workerConfig(defaultProfile(inputs.role), k0sVersion)) !== undefined;
     return { config, helperArgs, hasProfile };
 }
 

@@ -35,7 +35,7 @@ export function fakeMke(calls: Calls, objects: MkeObjects, answers: Partial<MkeK
         releases: async () => objects.releases ?? [],
         workloads: async (namespace) => (objects.workloads ?? []).filter((one) => one.namespace === namespace),
         restart: async () => undefined,
-        hasWorkerProfile: async () => false,
+        workerConfig: async () => undefined,
         plans: async () => objects.plans ?? [],
         dockerConfig: async (name) => objects.dockerConfigs?.[name],
     };
