@@ -7,14 +7,16 @@ import { unknownTokenWarning } from "../decide/state/unknown-token";
 import { defined } from "../basics/defined";
 import { RefusedError } from "../basics/errors";
 import type { KnownSettings, Origin } from "../model/host";
+import { kindOf } from "../model/inputs";
 import type { HostOperation } from "../stages/operation";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { undoJoin } from "../pipelines/undo-join";
 import type { FoundOutputs } from "../state/outputs";
-import { lookAgain, type Looking, type Work } from "./attempt";
+import { replan } from "./reconcile/loop";
+import type { Plan, Planner, Task } from "./reconcile/task";
 import { type AddOnHost, decideAdd, type Knowledge } from "./decide";
 import { foundReady } from "./found";
-import type { Remembered } from "./look";
+import type { Remembered, Situation } from "./look";
 import type { Node } from "./session";
 import type { Decided } from "./settled";
 import { nodeAndMachine, onHost, operationOf, type LockedSession } from "./under-lock";
@@ -49,28 +51,42 @@ export interface Added {
     readonly found: FoundOutputs;
 }
 
-type AddWork = Work<AddOnHost, Added> & Looking<AddOnHost | Refusal>;
-
-/** The first look goes by host and cluster alone, the second one by what the lock tells, too. */
-export function addition(adding: Addition): AddWork {
-    const { knowledge, remembered } = adding;
+/** The first plan goes by the host and the cluster alone. The second also uses the record in the lock. */
+export function addition(adding: Addition): Task<AddOnHost, Added> & Planner<AddOnHost | Refusal> {
+    const { node, knowledge, remembered } = adding;
     return {
+        action: "add",
         remembered: { ...remembered, joins: true },
-        joins: true,
-        locks: (situation) => nodeAndMachine(situation, {}),
-        decide: (session, { situation, record, held }) =>
+        plan: (session, { situation, record, held }) =>
             decideAdd(session, situation, held === undefined ? knowledge : { ...knowledge, ...defined({ record }) }),
-        act: (decided, locked) => add(adding, decided, locked),
+        onPlanned: ({ situation, plan }) => recordAdd(node, situation, plan),
+        lockScope: (situation) => nodeAndMachine(situation, {}),
+        apply: (decided, locked) => add(adding, decided, locked),
     };
 }
 
-/** `add` in the midst of another act: everything is looked at and decided afresh. */
-export async function addUnder(adding: Addition, locked: LockedSession): Promise<FoundOutputs> {
-    return (await add(adding, await lookAgain(addition(adding), locked), locked)).found;
+/** Records the machine behind a new node, so that deletes leave it alone (safety.md 30) and its clones do not join (safety.md 4). */
+export function recordAdd(
+    { run, inputs }: Pick<Node, "run" | "inputs">,
+    { host }: Situation,
+    plan: Plan & Partial<Pick<AddPlan, "steps">>,
+): void {
+    if (host === undefined) return;
+    run.declarations.reached(kindOf(inputs.role), inputs.owner, host.machineId);
+    if (plan.steps?.kind === "join") run.inFlight.claimMachine(host);
 }
 
-/** What our own interrupted operation left is taken back first, and then everything is looked at afresh. */
-async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, locked: LockedSession): Promise<Added> {
+/** Adds the node as part of another change, under that change's lock and on fresh facts. */
+export async function addUnder(adding: Addition, locked: LockedSession): Promise<FoundOutputs> {
+    return (await add(adding, await replan(addition(adding), locked), locked)).found;
+}
+
+/** If an interrupted operation of this resource has left something behind, rolls that back first and plans again. */
+export async function add(
+    adding: Addition,
+    { situation, plan }: Decided<AddOnHost>,
+    locked: LockedSession,
+): Promise<Added> {
     const { node, mark } = adding;
     const isRepair = adding.isRepair === true;
     let operation = onHost({ ...operationOf(node, locked, situation, mark), isRepair }, locked.session, plan.host);
@@ -93,7 +109,7 @@ async function add(adding: Addition, { situation, plan }: Decided<AddOnHost>, lo
             );
         else {
             await undoJoin(operation, plan.undo);
-            const afresh = await lookAgain(addition(adding), locked);
+            const afresh = await replan(addition(adding), locked);
             if (afresh.plan.undo !== undefined) throw stillHalfDone(node);
             operation = onHost(
                 { ...operationOf(node, locked, afresh.situation, mark), isRepair },

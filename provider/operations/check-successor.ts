@@ -8,7 +8,6 @@ import { clusterAfterRemoval, successorOnResetHost } from "../decide/plans/reuse
 import { isRefusal, refuse, type Refusal } from "../decide/plans/refusal";
 import { isServing } from "../decide/state/dead";
 import { isOtherMachine } from "../decide/state/identity";
-import { movedHere } from "../lock";
 import { NO_LOCK } from "../lock/no-lock";
 import { addressesOf, shareAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
@@ -19,7 +18,7 @@ import { namedUnreachable } from "../run/permissions";
 import type { Run } from "../run/run";
 import { newProgress } from "../stages/operation";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
-import { controllers } from "./add-node";
+import { controllers, recordAdd } from "./add-node";
 import { decideAdd } from "./decide";
 import { followMkeLayout, probePaths } from "./layout";
 import { refusedBy } from "./refused";
@@ -114,9 +113,10 @@ async function checkJoin(
         ...{ unreachable: undefined, otherHostKey: false, targetEtcd: undefined },
     };
     const plan = refuseWithoutHelper(node, session) ?? decideAdd(session, situation, { state: {}, isNew: true });
+    recordAdd(node, situation, plan);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
     if (plan.steps.kind !== "join") return;
-    const unstable = refuseBrokenBystanders(inputs, cluster);
+    const unstable = refuseBrokenBystanders(session, cluster);
     if (unstable !== undefined) throw refusedBy(unstable, inputs.host);
     const operation = onHost(operationOf(node, { session, held: NO_LOCK }, situation, { token: "" }), session, host);
     // Bound to the machine as it is now, with its marker.
@@ -134,8 +134,9 @@ function refuseWithoutHelper(node: Node, { cluster: { helper } }: Session): Refu
 }
 
 /** A controller's removal makes this check itself, and a join that may remove dead nodes tolerates them. */
-function refuseBrokenBystanders(inputs: NodeInputs, cluster: ClusterFacts): Refusal | undefined {
+function refuseBrokenBystanders({ inputs, run }: Session, cluster: ClusterFacts): Refusal | undefined {
     const mayRepair = inputs.onUnreachable === "remove-from-cluster" || namedUnreachable().length > 0;
     if (inputs.role !== "worker" || mayRepair) return undefined;
-    return refuseUnstable({ inputs, cluster }, { nodeNames: movedHere(cluster.helper.clusterId), memberIds: [] });
+    const nodeNames = run.inFlight.departingNodes(cluster.helper.clusterId);
+    return refuseUnstable({ inputs, cluster }, { nodeNames, memberIds: [] });
 }

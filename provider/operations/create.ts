@@ -8,7 +8,8 @@ import { type Added, idOf } from "./add-node";
 import { foundHalfMade } from "./found";
 import { Prefetch } from "./prefetch";
 import type { Node } from "./session";
-import { addAsSuccessor } from "./succession";
+import { reconcile } from "./reconcile/loop";
+import { additionAfterDead } from "./succession";
 import { bootstrapWith } from "./bootstrap/first-controller";
 import { explainNotBootstrapped } from "./bootstrap/not-bootstrapped";
 import { reportVersion } from "./rolling-upgrade";
@@ -21,14 +22,15 @@ const REMOVED_FIRST =
  * afterwards the failure keeps the resource in state, and the next `update` goes on from there.
  */
 export async function create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }> {
-    const node: Node = { inputs: withLogins(given), run, state: {}, progress: newProgress() };
-    const { id, found } = await Prefetch.during(node, (prefetch) => add(node, given, prefetch)).catch(
-        (error: unknown) => {
+    const inputs = run.program.withRoomToReplace(withLogins(given));
+    const node: Node = { inputs, run, state: {}, progress: newProgress() };
+    const { id, found } = await run.inFlight
+        .track(node, "add", () => Prefetch.during(node, (prefetch) => add(node, given, prefetch)))
+        .catch((error: unknown) => {
             throw error instanceof MkeError && run.turns.hasRemoved(given.owner)
                 ? error.advising(REMOVED_FIRST)
                 : error;
-        },
-    );
+        });
     return { id, outs: reportVersion(outputsOf(given, found)) };
 }
 
@@ -39,10 +41,11 @@ async function add(node: Node, given: GivenInputs, prefetch: Prefetch): Promise<
     const failed = (operation: HostOperation, error: unknown): unknown => {
         if (!operation.progress.hostChanged) return error;
         const outs = outputsOf(given, foundHalfMade(operation));
-        return new InitFailure({ id: idOf(operation), inputs, outs, error });
+        return new InitFailure({ id: idOf(operation), inputs: withLogins(given), outs, error });
     };
     const knowledge = { state: mark, isNew: true } as const;
-    return addAsSuccessor({ node, mark, knowledge, remembered: {}, failed, prefetch }).catch((error: unknown) => {
+    const task = additionAfterDead({ node, mark, knowledge, remembered: {}, failed, prefetch });
+    return reconcile(node, task).catch((error: unknown) => {
         throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });
 }

@@ -93,10 +93,9 @@ function additionOn(session: Session, situation: Situation, knowledge: Knowledge
     const { host } = situation;
     if (host === undefined) return unreachable(situation);
     const { isNew } = knowledge;
-    session.run.declarations.reached(kindOf(session.inputs.role), session.inputs.owner, host.machineId);
     const plan = planAdd({ ...shared(session, situation, knowledge), host, ...defined({ isNew }) });
     if (isRefusal(plan)) return plan;
-    const twin = plan.steps.kind === "join" ? session.run.claimMachine(host) : undefined;
+    const twin = plan.steps.kind === "join" ? session.run.inFlight.cloneOf(host) : undefined;
     return twin === undefined ? { ...plan, host } : { ...twinRefusal(twin), lookAgain: false };
 }
 

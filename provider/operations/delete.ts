@@ -1,107 +1,97 @@
 import { requireEngine } from "../basics/engine";
+import { ConnectionError } from "../basics/errors";
 import type { LeaveAlone, RemovePlan } from "../decide/plans/plan";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { checkRunGuards, type DeleteInRun, refuseEndOfCluster } from "../decide/plans/run-guards";
+import { tracesOf } from "../decide/state/dead";
+import { memberIdToHex } from "../model/cluster";
 import { keyIn } from "../model/intent";
-import { beforeSuccessor } from "./delete-first";
-import { refusedBy } from "./refused";
-import { whileMoving } from "../lock";
-import { kindOf } from "../model/inputs";
 import { endCluster } from "../pipelines/end-cluster";
-import type { Removal } from "../run/beside";
 import type { Run } from "../run/run";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { skippedHooks } from "../stages/hooks";
 import { newProgress } from "../stages/operation";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { removedAfterEnd, resetAlone } from "./after-end";
-import type { Nothing, Work } from "./attempt";
-import { removeAfterDeadSiblings } from "./dead-siblings";
-import { type EndOfCluster, knowledgeOf, decideDelete, isLastController } from "./decide";
+import { withStateDeleteAdvice } from "./cluster-gone";
+import { decideDelete, type EndOfCluster, isLastController, knowledgeOf } from "./decide";
+import { beforeSuccessor } from "./delete-first";
 import type { Situation } from "./look";
+import { reconcile } from "./reconcile/loop";
+import type { Seen, Task } from "./reconcile/task";
+import { refusedBy } from "./refused";
+import { planWithoutDead, successionOf } from "./remove-dead";
 import type { Node, Session } from "./session";
 import { notReset, takeOut } from "./take-out";
-import { operationOf, type LockedSession, withHost } from "./under-lock";
-import { ConnectionError } from "../basics/errors";
-import { withStateDeleteAdvice } from "./cluster-gone";
-import { tracesOf } from "../decide/state/dead";
-import { memberIdToHex } from "../model/cluster";
+import { type LockedSession, operationOf, withHost } from "./under-lock";
+
+type DeletePlan = RemovePlan | EndOfCluster;
+type StoredNode = Node & { readonly state: NodeOutputs };
 
 /**
- * Takes a node out of its cluster and resets its machine. Fails before anything is touched when the cluster would not
- * survive it, and can be run again after a failure at any point.
+ * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the removal, and
+ * can be run again after a failure at any point.
  */
-export async function remove(run: Run, outs: NodeOutputs): Promise<void> {
+export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
-    const inputs = run.removalInputs(outs, inputsOf(outs));
-    const node: Node = { inputs, run, state: outs, progress: newProgress(outs.installedBinary) };
-    await beforeSuccessor(run, outs, () => removeListed(node, outs));
+    const inputs = run.removalInputs(state, inputsOf(state));
+    const node: StoredNode = { inputs, run, state, progress: newProgress(state.installedBinary) };
+    await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => removeNode(node)));
 }
 
-async function removeListed(node: Node, outs: NodeOutputs): Promise<void> {
-    const { run } = node;
-    const kind = kindOf(outs.role);
-    const itself: Removal = {
-        ...{ kind, clusterId: outs.clusterId, nodeName: outs.nodeName, host: outs.host, memberId: outs.memberId },
-        get hasBegun() {
-            return node.progress.begun;
-        },
-    };
-    await run.beside.whileRemoving(itself, () => whileMoving(outs, () => removeNode(node, outs, itself)));
-}
-
-async function removeNode(node: Node, outs: NodeOutputs, itself: Removal): Promise<void> {
-    if (await removedAfterEnd(node, outs)) return;
-    const work = removing(node, outs, itself);
-    const cluster = { wasReached: false };
-    const decide: typeof work.decide = (session, seen) => {
-        cluster.wasReached = true;
-        return work.decide(session, seen);
-    };
+async function removeNode(node: StoredNode): Promise<void> {
+    if (await removedAfterEnd(node, node.state)) return;
     try {
-        await removeAfterDeadSiblings(node, outs, { ...work, decide });
+        await reconcile(node, removal(node));
     } catch (error) {
-        if (!cluster.wasReached && error instanceof ConnectionError && error.retryable)
-            throw withStateDeleteAdvice(error, outs);
-        throw error;
+        const hasPlanned = node.blockedBy !== undefined;
+        const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
+        throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
     }
 }
 
-/** The last controller has no survivor to help: it is asked itself, and its cluster ends with it (safety.md 24). */
-function removing(node: Node, outs: NodeOutputs, itself: Removal): Work<RemovePlan | EndOfCluster, void> {
-    const isController = itself.kind === "controller";
-    const { beside } = node.run;
+function removal(node: StoredNode): Task<DeletePlan, void> {
+    const { state } = node;
     return {
-        remembered: { ...outs, leaves: true },
-        others: (session) => {
-            if (isLastController(session)) return beside.endBeforeLast(itself);
-            return isController ? [...beside.endBefore(itself), ...beside.unblocking(itself)] : [];
-        },
-        decide: (session, { situation, record }) => {
-            itself.blockedBy = blockersOf(outs, situation);
-            const own = decideDelete(session, situation, knowledgeOf(outs, record));
-            const plan = isLeaveAlone(own) ? own : (refuseInRun(session, situation, outs) ?? own);
-            const mayPass = isRefusal(plan) && plan.topic === "quorum" && beside.unblocking(itself).length > 0;
-            return mayPass ? { ...plan, passesWithOthers: true } : orNothing(session, plan);
+        action: "remove",
+        remembered: { ...state, leaves: true },
+        plan: (session, seen) => planDelete(node, session, seen),
+        onPlanned: ({ situation }) => void (node.blockedBy = blockersOf(state, situation)),
+        apply: async ({ situation, plan }, locked) => {
+            if (plan.kind === "end-cluster") return destroyCluster(node, situation, locked);
+            await takeOut(node, state, { situation, plan }, locked);
+            if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
         abandon: (refusal) => {
-            const guarded = refuseEndOfCluster(deleteInRun(node.run, outs));
-            if (guarded !== undefined) throw refusedBy(guarded, outs.host);
-            return resetAlone(node, outs, refusal);
-        },
-        act: async ({ situation, plan }, locked) => {
-            if (plan.kind === "end-cluster") return end(node, outs, situation, locked);
-            await takeOut(node, outs, { situation, plan }, locked);
-            if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
+            const guarded = refuseEndOfCluster(deleteInRun(node));
+            if (guarded !== undefined) throw refusedBy(guarded, state.host);
+            return resetAlone(node, state, refusal);
         },
     };
 }
 
-function refuseInRun(session: Session, situation: Situation, outs: NodeOutputs): Refusal | undefined {
-    return checkRunGuards(deleteInRun(session.run, outs), { ...situation, isLast: isLastController(session) });
+/**
+ * A healthy controller that its component dropped first removes the dead ones dropped with it: they block it, and the engine does not
+ * start their deletes while it depends on them.
+ */
+function planDelete(node: StoredNode, session: Session, seen: Seen): DeletePlan | LeaveAlone | Refusal {
+    const { run, state } = node;
+    const plan = (situation: Situation): DeletePlan | LeaveAlone | Refusal => {
+        const own = decideDelete(session, situation, knowledgeOf(state, seen.record));
+        if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(session.inputs)].join("; ") };
+        return checkRunGuards(deleteInRun(node), { ...situation, isLast: isLastController(session) }) ?? own;
+    };
+    const component = isHealthyMember(state, seen.situation) ? run.program.droppedBy(state) : undefined;
+    const succession = component && { ...successionOf(session, seen, component), lifecycle: state.lifecycle ?? {} };
+    const planned = succession
+        ? planWithoutDead(node, seen.situation, succession, { plan, isBlocked: ({ kind }) => kind !== "leave-alone" })
+        : plan(seen.situation);
+    if (!isRefusal(planned) || planned.topic !== "quorum") return planned;
+    const unblocking = run.inFlight.removalsOfMembers(state.clusterId, blockersOf(state, seen.situation));
+    return unblocking.length > 0 ? { ...planned, passesWithOthers: true } : planned;
 }
 
-function deleteInRun({ declarations, program }: Run, node: NodeOutputs): DeleteInRun {
+function deleteInRun({ run: { declarations, program }, state: node }: StoredNode): DeleteInRun {
     // A component without hosts appears only in the manifest.
     const group = declarations
         .groups()
@@ -115,32 +105,21 @@ function deleteInRun({ declarations, program }: Run, node: NodeOutputs): DeleteI
     };
 }
 
-/** A healthy controller cannot leave beside an unhealthy one; if this run removes both, the unhealthy one goes first. */
-function blockersOf({ memberId }: NodeOutputs, { cluster }: Situation): string[] {
-    if (tracesOf({ memberId }, cluster).member?.health !== "healthy") return [];
-    return cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
+function isHealthyMember({ memberId }: NodeOutputs, { cluster }: Situation): boolean {
+    return tracesOf({ memberId }, cluster).member?.health === "healthy";
 }
 
-async function end(node: Node, outs: NodeOutputs, situation: Situation, locked: LockedSession): Promise<void> {
-    const host = withHost(operationOf(node, locked, situation, outs), locked.session, situation);
+/** A healthy controller cannot leave beside an unhealthy one. If this run removes both, the unhealthy one goes first. */
+function blockersOf(state: NodeOutputs, situation: Situation): string[] {
+    if (!isHealthyMember(state, situation)) return [];
+    return situation.cluster.members.filter(({ health }) => health !== "healthy").map(({ id }) => memberIdToHex(id));
+}
+
+/** The last controller is its own helper, and removing it destroys the cluster (safety.md 24). */
+async function destroyCluster(node: StoredNode, situation: Situation, locked: LockedSession): Promise<void> {
+    const host = withHost(operationOf(node, locked, situation, node.state), locked.session, situation);
     if (host === undefined) return;
     await refuseWhileVersionsMove(host);
     node.progress.begun = true;
-    await endCluster(host, () => node.run.clusterEnded(outs.clusterId));
-}
-
-function orNothing<P extends { readonly kind: string }>(
-    { inputs }: Session,
-    plan: P | LeaveAlone | Refusal,
-): Exclude<P, LeaveAlone> | Nothing<void> | Refusal {
-    if (isRefusal(plan)) return plan;
-    if (isLeaveAlone(plan)) {
-        const why = [plan.why, ...skippedHooks(inputs)].join("; ");
-        return { kind: "nothing", why, value: undefined, lookAgain: false };
-    }
-    return plan as Exclude<P, LeaveAlone>;
-}
-
-function isLeaveAlone(plan: { readonly kind: string }): plan is LeaveAlone {
-    return plan.kind === "leave-alone";
+    await endCluster(host, () => node.run.clusterEnded(node.state.clusterId));
 }

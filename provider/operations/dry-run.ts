@@ -12,7 +12,8 @@ import { kindOf, type NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import { newProgress } from "../stages/operation";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
-import { observe } from "./attempt";
+import { recordAdd } from "./add-node";
+import { observe } from "./reconcile/loop";
 import {
     type AddOnHost,
     decideAdd,
@@ -87,6 +88,7 @@ export function withDryRun<T>(
             },
         );
         if ("again" in seen) return seen;
+        recordAdd(node, seen.situation, seen.plan.create);
         const deadline = Deadline.afterSeconds(RESOLVE_SECONDS);
         const current = await withResolvedServers(session, seen.situation.cluster, deadline);
         const cluster = project?.(session, { ...seen.situation, cluster: current }) ?? current;

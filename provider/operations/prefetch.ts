@@ -31,15 +31,12 @@ export class Prefetch {
         const { inputs, run } = node;
         const prefetch = new Prefetch(node);
         const unused = [inputs.owner];
-        const { status = "joining" } = node.state;
-        if (inputs.role !== "worker" && status === "joining") run.addingControllers.add(inputs);
         try {
             return await action(prefetch);
         } catch (error) {
             unused.push(...run.dependents.of(inputs.owner).map(({ owner }) => owner));
             throw error;
         } finally {
-            run.addingControllers.delete(inputs);
             prefetch.isFinished = true;
             await prefetch.toDependents;
             await Promise.all(unused.map((owner) => prefetch.discard(owner)));
@@ -62,7 +59,7 @@ export class Prefetch {
         const joins = inputs.role !== "worker" && plan.steps.kind === "join" && plan.undo === undefined;
         if (!joins || run.prefetched.has(inputs.owner) || !wantsBinaryEarly(hostFacts, inputs, source.version)) return;
         const access = { cluster, clusterFacts: situation.cluster };
-        if (this.supplyDependents(source, access) === 0 && !isQueued(session)) return;
+        if (this.supplyDependents(source, access) === 0 && !run.inFlight.isAddingController(inputs)) return;
         const target = session.target.onMachine({ machineId: hostFacts.machineId });
         await this.copy({ ...access, inputs, log, target, hostFacts }, source);
     }
@@ -118,12 +115,4 @@ export class Prefetch {
         prefetched.delete(owner);
         await file?.remove();
     }
-}
-
-/** Another controller of this cluster is being added by this run. */
-function isQueued({ inputs, run }: Session): boolean {
-    const listed = new Set(inputs.cluster.controllers.map((one) => one.host));
-    return [...run.addingControllers].some(
-        (other) => other.host !== inputs.host && other.cluster.controllers.some((one) => listed.has(one.host)),
-    );
 }

@@ -19,7 +19,7 @@ import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import type { NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import { newProgress } from "../stages/operation";
-import { observe } from "./attempt";
+import { observe } from "./reconcile/loop";
 import { decideRepair, knowledgeOf } from "./decide";
 import { glance, type Situation } from "./look";
 import type { End } from "./retry-policy";

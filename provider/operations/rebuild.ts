@@ -5,11 +5,10 @@ import { isOtherMachine } from "../decide/state/identity";
 import type { HostFacts } from "../model/host";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { type Addition, addUnder } from "./add-node";
-import { Rest } from "./attempt";
 import type { Situation } from "./look";
 import type { Session } from "./session";
 import { takeOut } from "./take-out";
-import { underLock, type LockedSession, whileAway } from "./under-lock";
+import { type LockedSession, whileAway } from "./under-lock";
 
 /** A rebuild that was decided on. */
 export interface Rebuild {
@@ -19,15 +18,16 @@ export interface Rebuild {
 }
 
 /**
- * Takes out what is left of the node and adds its host again, under the lock that is held unless the name is another one now
- * (safety.md 12). Killed between the halves, the next update finds a blank host, and goes on with the add.
+ * Takes out what is left of the node and adds its host again, under the lock that is held
+ * (safety.md 12). If it is killed between the two, the next update finds a blank host and continues with the add. For a worker
+ * with another name, it returns the add: two machines may have swapped names, so neither may keep its old lock while it waits.
  */
 export async function rebuildNode(
     adding: Addition,
     olds: NodeOutputs,
     { situation, plan: { removal, drift } }: { readonly situation: Situation; readonly plan: Rebuild },
     locked: LockedSession,
-): Promise<FoundOutputs | Rest<FoundOutputs>> {
+): Promise<FoundOutputs | Addition> {
     const { session } = locked;
     const { host } = situation;
     const nodeName = host === undefined ? olds.nodeName : nameAgain(session, olds, host);
@@ -44,9 +44,7 @@ export async function rebuildNode(
         });
     }
     await takeOutFirst(locked);
-    // Two machines may have got each other's names: neither keeps the old one's lock while it waits for the new one's.
-    const scope = { nodeName, machineId: host?.machineId };
-    return new Rest(() => underLock(session, scope, (held) => addUnder(again, { session, held })));
+    return { ...again, node: { ...again.node, state: { ...olds, hostKey: host?.hostKey } } };
 }
 
 /** For the second half, in which everything is looked at and decided afresh. */

@@ -11,24 +11,26 @@ import type { HostFacts } from "../model/host";
 import type { ControllerAddress, NodeInputs } from "../model/inputs";
 import { type Log, prefixedLog } from "../basics/log";
 import { tellingProgress } from "../basics/progress";
+import type { DepartingNode } from "../model/intent";
+import type { TrackedNode } from "../run/in-flight";
 import type { Run } from "../run/run";
 import type { Progress } from "../stages/operation";
-import { type FoundOutputs, resourceName } from "../state/outputs";
+import { resourceName } from "../state/outputs";
 import { expectedPaths, followLayout, type KnownLayout, probePaths } from "./layout";
 import { withJoinVersion } from "../model/upgrade";
 
-/** The node that one of Pulumi's operations is about. */
-export interface Node {
-    readonly inputs: NodeInputs;
-    /** What an earlier run found, its cluster above all; a fresh resource has none of it. */
-    readonly state: Partial<FoundOutputs>;
-    /** What this process remembers. */
+/** The subject of one operation. */
+export interface Node extends TrackedNode {
     readonly run: Run;
-    /** Of the round that runs. */
     progress: Progress;
     /** Controllers to try last as its helper. */
     avoidedHelpers?: readonly string[];
+    /** Hosts of the dead nodes whose removal this operation has attempted. */
+    removedFirst?: readonly string[];
 }
+
+/** A dead node that another operation removes, identified by what the cluster or the state records. */
+export type DeadNode = Node & { readonly identity: DepartingNode };
 
 /** Who looks for a controller. */
 type Asker = Pick<Node, "inputs" | "run" | "state" | "avoidedHelpers">;
@@ -113,7 +115,7 @@ export async function openSession(
         inputs: withJoinVersion(inputs, cluster.helperFacts.k0sVersion),
         requested: inputs,
         alone: address === inputs.host,
-        isHelperRemoved: run.beside.watch(address),
+        isHelperRemoved: run.inFlight.watchRemoval(address),
         close() {
             release();
             cluster.close();
@@ -182,7 +184,7 @@ export function candidatesFor(
     const listed = cluster.controllers.map((controller) => controller.host);
     const all = [...cluster.controllers, ...run.controllers.of(clusterId, [host, ...listed])];
     const rank = ({ host: one }: ControllerAddress): number =>
-        run.beside.isLeaving(one) ? 2 : Number(avoidedHelpers.includes(one));
+        run.inFlight.isLeaving(one) ? 2 : Number(avoidedHelpers.includes(one));
     return all.sort((a, b) => rank(a) - rank(b));
 }
 

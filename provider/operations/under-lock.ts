@@ -10,7 +10,7 @@ import type { HostFacts, OperationRecord } from "../model/host";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../lock";
 import { isHeld, recordLeft } from "../lock/peek";
-import { helperRemoved } from "../run/beside";
+import { helperRemoved } from "../run/in-flight";
 import { type HostOperation, newProgress, type Operation } from "../stages/operation";
 import { hasBegun } from "./decide";
 import type { Situation } from "./look";
@@ -153,6 +153,7 @@ export function operationOf(
         backups: node.run.backups.of(cluster.helperFacts.clusterId),
         takingTurnToDrain: (action) => withLock(requestFor(session, { drain: inputs.drain.concurrency }), action),
         whileAway: (action) => whileAway(locked, situation, action),
+        departingNodes: () => node.run.inFlight.departingNodes(cluster.helperFacts.clusterId),
     };
 }
 

@@ -2,25 +2,26 @@ import { defined } from "../basics/defined";
 import { reasonOf } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
+import { updateNode } from "../pipelines/update-node";
 import type { Run } from "../run/run";
 import { type HostOperation, newProgress } from "../stages/operation";
 import { changedInputs, isStoredOnly } from "../state/diff";
 import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../state/outputs";
-import { type Addition, addUnder } from "./add-node";
-import { attempt, type Work } from "./attempt";
+import { type Addition, addition, addUnder } from "./add-node";
 import { knowledgeOf } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
-import { foundHalfMade, foundIn, keyToKnow } from "./found";
+import { foundHalfMade, foundIn, foundReady, keyToKnow } from "./found";
 import type { Situation } from "./look";
 import { requireSameCluster } from "./other-cluster";
 import { Prefetch } from "./prefetch";
 import { nameAgain, rebuildNode } from "./rebuild";
-import { repair } from "./repair";
+import { reconcile } from "./reconcile/loop";
+import type { Abandon, Task } from "./reconcile/task";
 import { logOf, type Node, type Session } from "./session";
 import { type LockScope, onHost, operationOf } from "./under-lock";
 import { recordResource } from "../stages/membership/record-resource";
 import { foundDown, ifStillUnreachable, type StoreOnly, storeWhileDown } from "./store-while-down";
-import { addAsSuccessor } from "./succession";
+import { additionAfterDead } from "./succession";
 import { settingsBefore } from "./changes";
 import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateWithUpgrade } from "./rolling-upgrade";
 
@@ -32,7 +33,7 @@ import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateW
 export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
     await requireSameCluster(olds, withLogins(given));
     const ordinary: OrdinaryUpdate = {
-        reconcile: (outs, inputs) => reconcile(run, id, outs, inputs),
+        reconcile: (outs, inputs) => updateOnHost(run, id, outs, inputs),
         store: (outs, inputs) => ({ outs: stored(outs, withLogins(inputs), inputs) }),
     };
     const apply = onlyStores(olds, withLogins(given)) ? ordinary.store : ordinary.reconcile;
@@ -42,9 +43,11 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     return { ...updated, outs: reportVersion(updated.outs) };
 }
 
-async function reconcile(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
+async function updateOnHost(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
     const news = withLogins(given);
-    const node: Node = { inputs: news, run, state: olds, progress: newProgress(olds.installedBinary) };
+    const action = olds.status === "joining" ? "add" : "update";
+    const inputs = action === "add" ? run.program.withRoomToReplace(news) : news;
+    const node: Node = { inputs, run, state: olds, progress: newProgress(olds.installedBinary) };
     const failed = (operation: HostOperation, error: unknown): InitFailure =>
         new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
     const adding = finishing(node, olds, failed);
@@ -53,17 +56,27 @@ async function reconcile(run: Run, id: string, olds: NodeOutputs, given: GivenIn
         if (!changesOnlyStored(olds, news)) throw cause;
         logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
     };
-    const found = await Prefetch.during(node, async (prefetch) =>
-        olds.status === "joining"
-            ? (await addAsSuccessor({ ...adding, prefetch }, abandon))?.found
-            : attempt<UpdatePlan | StoreOnly, FoundOutputs | undefined>(node, {
-                  ...bringingInLine(node, olds, { ...adding, prefetch }),
-                  abandon,
-              }),
-    ).catch(ifStillUnreachable(olds, abandon));
+    const found = await run.inFlight
+        .track(node, action, () =>
+            Prefetch.during(node, (prefetch) => converge({ ...adding, prefetch }, olds, abandon)),
+        )
+        .catch(ifStillUnreachable(olds, abandon));
     if (found === undefined) return { outs: stored(olds, news, given) };
     const { origin: made } = found;
     return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
+}
+
+async function converge(
+    adding: Addition,
+    olds: NodeOutputs,
+    abandon: Abandon<undefined>,
+): Promise<FoundOutputs | undefined> {
+    const { node } = adding;
+    if (olds.status === "joining") return (await reconcile(node, { ...additionAfterDead(adding), abandon }))?.found;
+    const result = await reconcile(node, { ...repair(node, olds, adding), abandon });
+    if (result === undefined || !("mark" in result)) return result;
+    const { node: renamed } = result;
+    return (await node.run.inFlight.track(renamed, "add", () => reconcile(renamed, addition(result)))).found;
 }
 
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
@@ -93,17 +106,22 @@ function finishing(node: Node, olds: NodeOutputs, failed: Addition["failed"]): A
     };
 }
 
-function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<UpdatePlan | StoreOnly, FoundOutputs> {
+/** The result is an `Addition` if a rebuild has removed a worker that must join under another name. */
+function repair(
+    node: Node,
+    olds: NodeOutputs,
+    adding: Addition,
+): Task<UpdatePlan | StoreOnly, FoundOutputs | Addition> {
     const lifecycle = node.run.program.lifecycleOf(node.inputs.owner);
     return {
+        action: "update",
         remembered: olds,
-        joins: true,
-        locks: (situation, session) => lockScopeOf(session, olds, situation),
-        moves: ({ kind }) => kind === "rebuild" || kind === "refuse",
-        decide: (session, { situation, record }) =>
+        lockScope: (situation, session) => lockScopeOf(session, olds, situation),
+        onPlanned: ({ plan: { kind } }) => void (node.mayRebuild = kind === "rebuild" || kind === "refuse"),
+        plan: (session, { situation, record }) =>
             storeWhileDown(session, situation, olds) ??
             decideUpdate(session, situation, knowledgeOf(olds, record), olds),
-        act: async ({ situation, plan }, locked) => {
+        apply: async ({ situation, plan }, locked) => {
             switch (plan.kind) {
                 case "store":
                     await recordResource(operationOf(node, locked, situation, olds), olds.memberId, lifecycle);
@@ -118,7 +136,10 @@ function bringingInLine(node: Node, olds: NodeOutputs, adding: Addition): Work<U
                     return rebuildNode(adding, olds, { situation, plan }, locked);
                 case "repair": {
                     const operation = onHost(operationOf(node, locked, situation, olds), locked.session, plan.host);
-                    const found = await repair(node, operation, plan);
+                    // The helper's own k0s may restart meanwhile.
+                    Object.assign(node.progress, { begun: true, isResumable: true });
+                    await updateNode(operation, plan);
+                    const found = await foundReady(operation, node.run);
                     await recordResource(operation, found.memberId, lifecycle);
                     return found;
                 }

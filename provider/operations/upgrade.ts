@@ -1,17 +1,16 @@
-import { ApiError, ConnectionError } from "../basics/errors";
 import { PLANNING_UPGRADE } from "../decide/plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { WOBBLE_MS } from "../decide/state/cluster-health";
 import { mostAway } from "../decide/state/pool";
 import { NO_LOCK } from "../lock/no-lock";
-import { type NodeInputs, type PoolInputs, kindOf } from "../model/inputs";
+import { type NodeInputs, type PoolInputs } from "../model/inputs";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../pipelines/prepare-upgrade";
 import { upgradeNode } from "../pipelines/upgrade-node";
 import { recordResource } from "../stages/membership/record-resource";
 import type { HostOperation } from "../stages/operation";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { controllers } from "./add-node";
-import { attempt, withoutLock } from "./attempt";
+import { reconcile, repeat } from "./reconcile/loop";
 import { knowledgeOf } from "./decide";
 import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
 import { dependentUpgrades } from "./dependents";
@@ -47,7 +46,7 @@ export type UpgradeOutcome = { readonly upgraded: FoundOutputs } | { readonly de
 export function prepare(node: Node, olds: NodeOutputs): Promise<Prepared | NotDue> {
     // If the cluster is down, the ordinary update decides whether to fail or to store the inputs.
     const notDue = (): NotDue => ({ version: undefined });
-    return withoutLock(node, (session) => checkAndStage(node, olds, session), notDue).catch(
+    return repeat(node, "change", (session) => checkAndStage(node, olds, session), notDue).catch(
         ifStillUnreachable(olds, notDue),
     );
 }
@@ -97,26 +96,22 @@ export async function upgrade(node: Node, olds: NodeOutputs): Promise<UpgradeOut
 
 function attemptUpgrade(node: Node, olds: NodeOutputs, onFailure: (error: unknown) => void): Promise<UpgradeOutcome> {
     const { inputs, run } = node;
-    const kind = kindOf(inputs.role);
-    const itself = { kind, clusterId: olds.clusterId, nodeName: olds.nodeName, host: inputs.host, hasBegun: false };
-    return attempt<UpgradePlan | Blocked, UpgradeOutcome>(node, {
+    return reconcile<UpgradePlan | Blocked, UpgradeOutcome>(node, {
+        action: "upgrade",
         remembered: olds,
-        // Workers that are joining or leaving may be using this controller.
-        others: () => (kind === "controller" ? run.beside.endBefore(itself) : []),
-        decide: (session, { situation, record }) =>
+        plan: (session, { situation, record }) =>
             orBlocked(decideUpgrade(session, situation, knowledgeOf(olds, record), olds)),
-        act: async ({ situation, plan }, locked) => {
+        apply: async ({ situation, plan }, locked) => {
             if (plan.kind === "blocked") return { deferred: plan.what };
             const operation = upgradeOperation(node, olds, { situation, plan }, locked);
+            Object.assign(node.progress, { begun: true, isResumable: true });
             try {
                 await upgradeNode(operation, plan);
             } catch (error) {
                 onFailure(error);
-                // After a lost connection, the upgrade resumes through another controller.
-                node.progress.begun = !(error instanceof ConnectionError || error instanceof ApiError);
                 throw error;
             }
-            node.progress.begun = true;
+            node.progress.isResumable = false;
             const found = await foundReady(operation, run);
             await recordResource(operation, found.memberId, run.program.lifecycleOf(inputs.owner));
             return { upgraded: { ...found, k0sVersion: plan.to } };

@@ -23,7 +23,7 @@ import { openDependent } from "../operations/dependents";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import type { Situation } from "../operations/look";
 import { openTarget, type Session } from "../operations/session";
-import { successionOf } from "../operations/succession";
+import { successionOf } from "../operations/remove-dead";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 

@@ -1,7 +1,7 @@
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
-import { untilEnded } from "./beside";
+import { untilEnded } from "./in-flight";
 
 /** One node's update. */
 export interface Participant {

@@ -1,8 +1,6 @@
-import { addressesOf, isSameMachine, shareAddress } from "../model/addresses";
 import type { Bag } from "../model/bag";
-import type { HostFacts } from "../model/host";
 import { KnownBackups } from "./backups";
-import { Beside } from "./beside";
+import { InFlight } from "./in-flight";
 import { KnownControllers } from "./known-controllers";
 import { KnownWorkers } from "./known-workers";
 import { Permissions, withCurrentSettings } from "./permissions";
@@ -41,17 +39,13 @@ export class Run {
     /** By the owner of the node that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
     readonly silent = new SilentHosts();
-    readonly beside = new Beside();
+    readonly inFlight = new InFlight();
     private readonly rollouts = new Map<string | undefined, Rollout>();
-    /** Controllers that are being added. */
-    readonly addingControllers = new Set<NodeInputs>();
     /**
      * Ids of clusters whose last controller was removed. It is the record for what the same `destroy` deletes later; for the last
      * controller itself, whose removal may be killed half-way, the record is in its machine's marker.
      */
     private readonly endedClusters = new Set<string>();
-    /** Machines that join, by their ids: the cluster knows nothing yet of those that join at the same time. */
-    private readonly joining = new Map<string, HostFacts>();
 
     /** The inputs that govern a removal: the stored ones, overridden by the current intent as far as it has reached this process. */
     removalInputs(node: NodeOutputs, stored: NodeInputs): NodeInputs {
@@ -76,20 +70,6 @@ export class Run {
 
     hasEnded(clusterId: string | undefined): boolean {
         return clusterId !== undefined && this.endedClusters.has(clusterId);
-    }
-
-    /** Notes that this machine joins. Answers the address of another one with its id that joins in this run; undefined: none. */
-    claimMachine(host: HostFacts): string | undefined {
-        const known = this.joining.get(host.machineId);
-        const isTwin = known !== undefined && !isSameMachine(known, host);
-        if (isTwin) return known.address;
-        if (host.machineId !== "") this.joining.set(host.machineId, host);
-        return undefined;
-    }
-
-    /** One of these hosts has begun to join in this run. */
-    hasBegunToJoin(hosts: readonly string[]): boolean {
-        return [...this.joining.values()].some((host) => shareAddress(addressesOf(host), hosts));
     }
 
     /** Keeps what bags that Pulumi hands over (inputs or outputs) lead to. */

@@ -36,12 +36,16 @@ export interface Operation {
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */
     readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
+    /** Names of the Nodes that this run is removing or rebuilding. */
+    readonly departingNodes: () => readonly string[];
 }
 
 /** What has happened so far. */
 export interface Progress {
-    /** The operation changes something from now on, and is not begun anew through another controller. */
+    /** The operation may have changed the node or the cluster. */
     begun: boolean;
+    /** Although it has begun, the operation can start over through another helper if it loses the connection. */
+    isResumable?: boolean;
     /**
      * Something was written to the host: the marker is the first. A `create` that failed before left nothing behind, and is reported
      * without keeping the resource in state.

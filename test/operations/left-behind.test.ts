@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
-import { movedHere } from "../../provider/lock";
 import { RESOURCES } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
+import { currentRun } from "../world/support/provider";
 
 describe("the Node of a wiped host", function () {
     this.timeout("5m");
@@ -30,14 +30,15 @@ describe("the Node of a wiped host", function () {
         await add();
     });
 
-    it("counts for nobody in this process while it is rebuilt or removed, from the lock on", async () => {
+    it("is ignored by the health checks of its run while it is rebuilt or removed", async () => {
         world = await World.start(["c2", "w1"]);
         const { sim } = world;
         const { id, outs } = await world.create("w1");
         const clusterId = String(outs["clusterId"]);
+        const departing = (): string[] => currentRun().inFlight.departingNodes(clusterId);
         const seen: (readonly string[])[] = [];
         sim.onEvent(({ kind, what }) => {
-            if (kind === "api-write" && what.includes("/leases")) seen.push(movedHere(clusterId));
+            if (kind === "api-write" && what.includes("/leases")) seen.push(departing());
         });
         const moved = async (operation: () => Promise<unknown>): Promise<void> => {
             seen.length = 0;
@@ -47,7 +48,7 @@ describe("the Node of a wiped host", function () {
                 seen.every((names) => names.join() === "w1"),
                 JSON.stringify(seen),
             );
-            assert.deepEqual(movedHere(clusterId), []);
+            assert.deepEqual(departing(), []);
         };
         sim.find("w1").wipe();
         await world.rest();

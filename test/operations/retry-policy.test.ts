@@ -1,40 +1,33 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { ConnectionError, RefusedError } from "../../provider/basics/errors";
-import { refuse } from "../../provider/decide/plans/refusal";
-import { type Again, type End, untilDone } from "../../provider/operations/retry-policy";
+import { ConnectionError, LockError, RefusedError } from "../../provider/basics/errors";
+import { type Again, Retries, retryAfter } from "../../provider/operations/retry-policy";
 import type { Purpose } from "../../provider/operations/session";
+import { newProgress } from "../../provider/stages/operation";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });
 const itself = new RefusedError({ stage: "looking", what: "it is this machine" });
 
-/** Runs rounds that end like these, one after the other, and then well. */
 async function rounds(ends: readonly Again[], purpose: Purpose = "change") {
-    const left: End<string>[] = [...ends];
     const lines: string[] = [];
-    const known: (readonly string[])[] = [];
-    const asker = { host: "10.0.0.1", log: { line: (text: string) => void lines.push(text) } };
-    const done = await untilDone(asker, purpose, async (found) => {
-        known.push([...found]);
-        return left.shift() ?? { done: "well" };
-    });
-    return { done, lines, known };
+    const retries = new Retries(purpose, { line: (text) => void lines.push(text) });
+    for (const end of ends) await retries.wait(end);
+    return { lines, known: retries.ownAddresses };
 }
 
 const times = (count: number, again: Again): Again[] => Array.from({ length: count }, () => again);
 
-describe("the patience of an operation", () => {
-    it("is for three more controllers before a change, for one more where it only looks, and then its failure is told", async () => {
+describe("the retries of an operation", () => {
+    it("allow a change to lose three helpers and a read one, then throw the last error", async () => {
         const again: Again = { again: "helper-lost", error: lost };
-        const { done, lines } = await rounds(times(3, again));
-        assert.equal(done, "well");
+        const { lines } = await rounds(times(3, again));
         assert.deepEqual(lines, Array(3).fill("looking for a controller again: asking: it went away"));
         await assert.rejects(rounds(times(4, again)), lost);
         await rounds(times(1, again), "read");
         await assert.rejects(rounds(times(2, again), "read"), lost);
     });
 
-    it("has no end for controllers that this run takes away, and none of them counts as lost", async () => {
+    it("are unlimited for helpers that this run removes, which do not count as lost", async () => {
         const removed: Again = { again: "helper-removed", error: lost };
         const leaving: Again = { again: "helpers-leaving", error: lost };
         const { lines } = await rounds([
@@ -45,15 +38,15 @@ describe("the patience of an operation", () => {
         assert.equal(lines.length, 12);
     });
 
-    it("ends with a helper that is the node itself, once it has been found so", async () => {
+    it("skip each address of the node itself once", async () => {
         const own = (of: string): Again => ({ again: "helper-is-target", of, error: itself });
         const { known, lines } = await rounds([own("a"), own("b")]);
-        assert.deepEqual(known, [[], ["a"], ["a", "b"]]);
+        assert.deepEqual(known, ["a", "b"]);
         assert.deepEqual(lines, []);
         await assert.rejects(rounds([own("a"), own("a")]), itself);
     });
 
-    it("starts the only controller there is once", async () => {
+    it("start a lone controller only once", async () => {
         let starts = 0;
         const alone: Again = {
             again: "started-alone",
@@ -64,7 +57,7 @@ describe("the patience of an operation", () => {
         assert.equal(starts, 1);
     });
 
-    it("waits before the next round, tells what came of it, and fails with what the wait fails with", async () => {
+    it("wait before the next round, log the reason, and fail if the wait fails", async () => {
         const order: string[] = [];
         const first = async (): Promise<ConnectionError> => {
             order.push("waited");
@@ -76,17 +69,21 @@ describe("the patience of an operation", () => {
         await assert.rejects(rounds([{ again: "others-first", first: failing }]), itself);
     });
 
-    it("says of a refusal for what this run changed meanwhile that it was decided again", async () => {
+    it("log that a refusal caused by this run is planned again", async () => {
         const { lines } = await rounds(times(2, { again: "others-changed", error: itself }));
         assert.deepEqual(lines, Array(2).fill("planning again, because this run has changed the cluster's workers"));
     });
 
-    it("is none for a refusal", async () => {
-        const asker = { host: "10.0.0.1", log: { line: () => assert.fail("nothing is told") } };
-        const refused = { refused: refuse("two members", []) };
-        await assert.rejects(
-            untilDone(asker, "change", async () => refused),
-            /^RefusedError: planning the operation on 10\.0\.0\.1: two members\nNothing was changed on this node\.$/,
-        );
+    it("follow a lost connection before the first change, and afterwards only if the change is resumable", () => {
+        const begun = { ...newProgress(), begun: true };
+        assert.equal(retryAfter(lost, newProgress(), false).again, "helper-lost");
+        assert.equal(retryAfter(lost, newProgress(), true).again, "helper-removed");
+        assert.equal(retryAfter(lost, { ...begun, isResumable: true }, false).again, "helper-lost");
+        assert.throws(() => retryAfter(lost, begun, false), lost);
+    });
+
+    it("never follow a refusal or a lock error", () => {
+        for (const error of [itself, new LockError({ stage: "locking", what: "it is held" })])
+            assert.throws(() => retryAfter(error, newProgress(), false), error);
     });
 });

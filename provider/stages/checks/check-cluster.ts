@@ -11,7 +11,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
-import { LOCK_NAMESPACE, LOCK_SELECTOR, movedHere, TransitionWatch } from "../../lock";
+import { LOCK_NAMESPACE, LOCK_SELECTOR, TransitionWatch } from "../../lock";
 import { counted } from "../../basics/text";
 import { nodeNamed } from "../../model/named";
 import type { Topic } from "../../model/topics";
@@ -129,7 +129,7 @@ async function findProblems(
 
 /** The cluster, and what is not to be judged in it: what this operation moves, and what others do. */
 async function look(
-    { cluster, held, inputs }: Operation,
+    { cluster, held, inputs, departingNodes }: Operation,
     exempt: Exempt,
     watch: TransitionWatch,
     deadline: Deadline,
@@ -142,7 +142,7 @@ async function look(
     const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
     const moving = {
         ...withNodeTolerance(exempt, inputs),
-        nodeNames: [...exempt.nodeNames, ...nodeNames, ...movedHere(cluster.helperFacts.clusterId)],
+        nodeNames: [...exempt.nodeNames, ...nodeNames, ...departingNodes()],
         undecided,
         controlPlaneMoves: controlPlane,
     };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { refuseTwin } from "../../../provider/decide/host/collisions";
-import { Run } from "../../../provider/run/run";
+import { InFlight } from "../../../provider/run/in-flight";
 import { blankHost, node } from "../build";
 import { twoControllers } from "../situations";
 
@@ -24,14 +24,14 @@ describe("cloned machines that share the address of docker0", () => {
     });
 
     it("are detected if both join in the same run", () => {
-        const run = new Run();
-        run.claimMachine(blankHost("w1", original));
-        assert.equal(run.claimMachine(clone), "a.example");
+        const inFlight = new InFlight();
+        inFlight.claimMachine(blankHost("w1", original));
+        assert.equal(inFlight.cloneOf(clone), "a.example");
     });
 
     it("are not confused with one machine that has a second name and has gained a bridge", () => {
-        const run = new Run();
-        run.claimMachine(blankHost("w1", original));
-        assert.equal(run.claimMachine({ ...clone, addresses: [...original.addresses, "10.244.0.1"] }), undefined);
+        const inFlight = new InFlight();
+        inFlight.claimMachine(blankHost("w1", original));
+        assert.equal(inFlight.cloneOf({ ...clone, addresses: [...original.addresses, "10.244.0.1"] }), undefined);
     });
 });

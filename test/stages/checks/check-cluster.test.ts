@@ -4,7 +4,6 @@ import type { LeaseObject } from "../../../provider/adapters/kube";
 import type { Exempt } from "../../../provider/decide/state/cluster-health";
 import { RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import type { ClusterFacts } from "../../../provider/model/cluster";
-import { whileMoving } from "../../../provider/lock";
 import { proveJoinable, proveRemovable, proveUnchanged } from "../../../provider/stages/checks/baseline";
 import {
     type MembershipChange,
@@ -98,14 +97,8 @@ describe("nodes that other operations move", () => {
     });
 
     it("do not count while their removal or rebuild waits for its turn in this process, and do again afterwards", async () => {
-        const { clusterId } = cluster().helper;
-        await whileMoving({ clusterId, nodeName: "w1" }, async () => {
-            await require_(notReady(1));
-        });
-        await whileMoving({ clusterId: "another", nodeName: "w1" }, async () => {
-            await assert.rejects(require_(notReady(1)), RefusedError);
-        });
-        await assert.rejects(whileMoving({ clusterId, nodeName: "w1" }, () => Promise.reject(new Error("ended"))));
+        const operation = within(scene({ cluster: notReady(1) }).operation, 0.2);
+        await requireStableCluster({ ...operation, departingNodes: () => ["w1"] }, NO_ONE);
         const left = { ...notReady(1), heartbeats: {} };
         await assert.rejects(
             require_(left, NO_ONE, { kube: { leases: async () => [] } }),

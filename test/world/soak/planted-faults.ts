@@ -68,8 +68,8 @@ export const PLANTED: readonly Planted[] = [
         what: "nothing is looked at again under the lock and before the leave",
         edits: [
             {
-                file: "operations/attempt",
-                from: /const second = await lookAndDecide\(.*\);/,
+                file: "operations/reconcile/loop",
+                from: /const second = await gatherAndPlan\(.*\);/,
                 to: "const second = first;",
             },
             does("stages/checks/baseline", "proveRemovable", "return;"),

@@ -2,17 +2,22 @@ import type { NodeProvider } from "../../../provider";
 import { nodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 
+let run: Run;
 let controllers: NodeProvider;
 let workers: NodeProvider;
 
 /** From now on `controller` and `worker` are those of a process that has just been started and remembers nothing. */
 export function newRun(): Run {
-    const run = new Run();
+    run = new Run();
     [controllers, workers] = [nodeProvider("controller", run), nodeProvider("worker", run)];
     return run;
 }
 
 newRun();
+
+export function currentRun(): Run {
+    return run;
+}
 
 export const controller: NodeProvider = current(() => controllers);
 export const worker: NodeProvider = current(() => workers);

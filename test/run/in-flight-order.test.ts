@@ -4,10 +4,11 @@ import { describe, it } from "mocha";
 import { Queues } from "../../provider/basics/queue";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type End, untilDone } from "../../provider/operations/retry-policy";
-import { Beside, quietSince, type Removal, untilEnded } from "../../provider/run/beside";
+import { type End, Retries } from "../../provider/operations/retry-policy";
+import { InFlight, quietSince, type TrackedNode, untilEnded } from "../../provider/run/in-flight";
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";
+import { trackedNode } from "./tracked-node";
 
 const queues = new Queues();
 
@@ -19,7 +20,11 @@ const TIME = 900;
 
 const FAILURE = new Error("it failed");
 const REFUSED = new RefusedError({ stage: "planning the operation", what: "refused" });
-const ASKER = { host: "10.0.0.1", log: silentLog };
+
+async function untilDone(round: () => Promise<End<void>>): Promise<void> {
+    const retries = new Retries("change", silentLog);
+    for (let end = await round(); "again" in end; end = await round()) await retries.wait(end);
+}
 
 describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, function () {
     this.timeout(LIMIT + 10_000);
@@ -38,7 +43,7 @@ describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, f
 
 /** Some operations on a cluster of its own, of four controllers, as the resources run them. */
 class Run {
-    private readonly beside = new Beside();
+    private readonly inFlight = new InFlight();
     private readonly left = new Set<string>();
     /** Hosts of controllers that workers work through just now, once for each. */
     private readonly through: string[] = [];
@@ -61,10 +66,12 @@ class Run {
         const name = `w${index}`;
         const [title, action] = chance.oneOf<readonly [string, () => Promise<void>]>([
             [`removal of ${controller}`, () => this.removeController(controller, chance)],
-            [`removal of ${name}`, () => this.removing("worker", name, () => act(chance))],
+            [`removal of ${name}`, () => this.removing(name, () => act(chance))],
             [`work on ${name}`, () => this.work(name, chance)],
             // There is one last controller at most.
-            index === 0 ? ["the end", () => this.removeLast(chance)] : ["work", () => this.work(name, chance)],
+            index === 0
+                ? ["the end", () => this.removeController("c4", chance, true)]
+                : ["work", () => this.work(name, chance)],
         ]);
         this.left.add(`${index}: ${title}`);
         if (chance.below(2) === 0) await sleep(chance.below(TIME));
@@ -72,30 +79,20 @@ class Run {
         this.left.delete(`${index}: ${title}`);
     }
 
-    private removing(
-        kind: Removal["kind"],
-        nodeName: string,
-        action: (itself: Removal) => Promise<void>,
-    ): Promise<void> {
-        const itself = { kind, clusterId: this.clusterId, nodeName, host: this.hostOf(nodeName), hasBegun: true };
-        return this.beside.whileRemoving(itself, () => action(itself));
+    private removing(name: string, action: (node: TrackedNode) => Promise<void>): Promise<void> {
+        const node = trackedNode(name);
+        return this.inFlight.track(node, "remove", () => action(node));
     }
 
-    private removeController(name: string, chance: Chance): Promise<void> {
-        return this.removing("controller", name, (itself) =>
-            this.afterOthers(itself, () => this.beside.endBefore(itself), chance),
+    private removeController(name: string, chance: Chance, isLast = false): Promise<void> {
+        return this.removing(name, (node) =>
+            this.afterOthers(node, () => this.inFlight.ahead(node, "remove", isLast), chance),
         );
     }
 
-    private removeLast(chance: Chance): Promise<void> {
-        return this.removing("controller", "c4", (itself) =>
-            this.afterOthers(itself, () => this.beside.endBeforeLast(itself), chance),
-        );
-    }
-
-    /** As an attempt does it: after the others, and once more where it is refused under the lock for what they did. */
-    private afterOthers(itself: Removal, others: () => string[], chance: Chance): Promise<void> {
-        return untilDone(ASKER, "change", async (): Promise<End<void>> => {
+    /** As the reconcile loop does it: after the others, and once more where it is refused under the lock for what they did. */
+    private afterOthers(itself: TrackedNode, others: () => string[], chance: Chance): Promise<void> {
+        return untilDone(async (): Promise<End<void>> => {
             const isQuiet = quietSince(others);
             await sleep(chance.below(30));
             if (chance.below(20) === 0) return { done: undefined };
@@ -112,7 +109,7 @@ class Run {
         return queues.run(this.clusterId, 1, () => undefined, action);
     }
 
-    private async goes({ host }: Removal, chance: Chance): Promise<void> {
+    private async goes({ inputs: { host } }: TrackedNode, chance: Chance): Promise<void> {
         const requireUnused = (): void => assert.ok(!this.through.includes(host), `seed ${this.seed}: ${host} is used`);
         requireUnused();
         await act(chance).finally(requireUnused);
@@ -120,16 +117,16 @@ class Run {
 
     /** The same: controllers that are leaving come last, and another one is looked for where one has gone. */
     private work(name: string, chance: Chance): Promise<void> {
-        return untilDone(ASKER, "change", async (): Promise<End<void>> => {
+        return untilDone(async (): Promise<End<void>> => {
             await sleep(chance.below(30));
-            const hosts = this.controllers.map((controller) => this.hostOf(controller));
-            const staying = hosts.filter((host) => !this.beside.isLeaving(host));
+            const hosts = this.controllers;
+            const staying = hosts.filter((host) => !this.inFlight.isLeaving(host));
             const through = chance.oneOf(staying.length > 0 ? staying : hosts);
-            if (this.beside.isLeaving(through)) {
-                return { again: "helper-removed", first: () => this.beside.untilLeft(through, silentLog) };
+            if (this.inFlight.isLeaving(through)) {
+                return { again: "helper-removed", first: () => this.inFlight.untilLeft(through, silentLog) };
             }
-            const listed = { name, clusterId: this.clusterId, through };
-            await this.beside.whileWorking(listed, async () => {
+            const node = { ...trackedNode(name), helper: { host: through, clusterId: "ours" } };
+            await this.inFlight.track(node, "add", async () => {
                 this.through.push(through);
                 await act(chance).finally(() => this.through.splice(this.through.indexOf(through), 1));
             });
@@ -139,10 +136,6 @@ class Run {
 
     private get clusterId(): string {
         return `cluster of seed ${this.seed}`;
-    }
-
-    private hostOf(name: string): string {
-        return `${name} of seed ${this.seed}`;
     }
 
     private readonly controllers = ["c1", "c2", "c3"] as const;

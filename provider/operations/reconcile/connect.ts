@@ -1,0 +1,40 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { InputError, MkeError } from "../../basics/errors";
+import { LoneControllerError } from "../../cluster/no-helper";
+import { untilEnded } from "../../run/in-flight";
+import { decideAlone } from "../lone-controller";
+import type { End } from "../retry-policy";
+import { candidatesFor, logOf, type Node, openSession, type Purpose, type Session } from "../session";
+import type { Abandon } from "./task";
+
+/** Milliseconds between attempts to connect to a controller that is joining. */
+const JOIN_PAUSE = 5_000;
+
+/** Opens a session. If no controller can help, the round may end with a retry, or with `abandon`. */
+export async function connect<T>(
+    node: Node,
+    purpose: Purpose,
+    ownAddresses: readonly string[],
+    abandon: Abandon<T> | undefined,
+): Promise<Session | End<T>> {
+    const { inputs, state, run } = node;
+    try {
+        return await openSession(node, ownAddresses, purpose, { isAhead: purpose === "read" });
+    } catch (error) {
+        if (!(error instanceof MkeError) || error instanceof InputError) throw error;
+        // While a cluster grows from one controller, the only other one is not a voter yet.
+        const others = inputs.cluster.controllers.map(({ host }) => host).filter((host) => host !== inputs.host);
+        if (purpose === "change" && run.inFlight.hasClaimed(others))
+            return { again: "helper-joins", error, first: () => sleep(JOIN_PAUSE, undefined) };
+        // If the last two controllers are both removed, the second may start while the first is leaving.
+        const candidates = candidatesFor(node, state.clusterId ?? inputs.cluster.id).map(({ host }) => host);
+        const leaving = (): string[] => run.inFlight.halfRemoved(candidates);
+        if (leaving().length > 0)
+            return { again: "helpers-leaving", error, first: () => untilEnded(leaving, logOf(inputs)) };
+        if (!(error instanceof LoneControllerError) || purpose === "read" || state.token === undefined) throw error;
+        const plan = await decideAlone(node, { ...state, token: state.token }, error);
+        if (plan.kind === "start") return { again: "started-alone", error, first: plan.run };
+        if (plan.kind === "refuse" || abandon === undefined) throw plan.error;
+        return { done: await abandon(plan.error) };
+    }
+}

@@ -1,0 +1,187 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { pollInterval } from "../basics/deadline";
+import { requireEngine } from "../basics/engine";
+import { ConnectionError } from "../basics/errors";
+import type { Log } from "../basics/log";
+import { seldom } from "../basics/progress";
+import { shortList } from "../basics/text";
+import { addressesOf, isSameMachine, normalAddress, shareAddress } from "../model/addresses";
+import type { HostFacts } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
+import { type FoundOutputs, resourceName } from "../state/outputs";
+
+export type Action = "add" | "update" | "upgrade" | "remove";
+
+/** What the other operations of a run know about the operation on one node. */
+export interface TrackedNode {
+    readonly inputs: NodeInputs;
+    readonly state: Partial<FoundOutputs>;
+    readonly progress: { readonly begun: boolean };
+    /** The helper controller of a worker's add or update, during a round. The worker may depend on it afterwards. */
+    helper?: { readonly host: string; readonly clusterId: string } | undefined;
+    /** IDs of the unhealthy members that block the removal of this healthy controller. */
+    blockedBy?: readonly string[];
+    /** The update may remove the Node and add it again. */
+    mayRebuild?: boolean;
+}
+
+const POLLING = { interval: 50, maxInterval: 500 };
+
+/** The operations that this process is running. The engine starts them in any order, so they order themselves with this registry. */
+export class InFlight {
+    private readonly actions = new Map<TrackedNode, Action>();
+    /** How often each host has been removed as a controller. */
+    private readonly removals = new Map<string, number>();
+    /** By machine ID. The cluster cannot detect clones that join at the same time. */
+    private readonly claimed = new Map<string, HostFacts>();
+
+    async track<T>(node: TrackedNode, action: Action, run: () => Promise<T>): Promise<T> {
+        const { host } = node.inputs;
+        this.actions.set(node, action);
+        try {
+            const result = await run();
+            if (action === "remove" && isController(node))
+                this.removals.set(normalAddress(host), this.timesRemoved(host) + 1);
+            return result;
+        } finally {
+            this.actions.delete(node);
+        }
+    }
+
+    /**
+     * Names of the operations that must finish before this one changes anything. A controller is removed or upgraded after the workers
+     * that may be using it, and removed after the unhealthy members that block it. The last controller waits for every removal.
+     * None of those waits for a controller in turn, so there is no deadlock.
+     */
+    ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
+        if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
+        const { clusterId } = node.state;
+        const isAhead = (other: TrackedNode): boolean =>
+            other !== node && (!isController(other) || (action === "remove" && isLastController));
+        const users = [...this.actions.keys()].filter(
+            ({ helper }) =>
+                helper !== undefined && (helper.clusterId === clusterId || isSameHost(helper.host, node.inputs.host)),
+        );
+        const names = [
+            ...this.removalsIn(clusterId).filter(isAhead).map(nameOf),
+            ...users.map(({ inputs }) => resourceName(inputs)),
+            ...this.removalsOfMembers(clusterId, node.blockedBy ?? []),
+        ];
+        return [...new Set(names)];
+    }
+
+    /** Names of the nodes with these member IDs that are being removed. A removal that is blocked itself does not count. */
+    removalsOfMembers(clusterId: string | undefined, memberIds: readonly string[]): string[] {
+        return this.removalsIn(clusterId)
+            .filter(({ state, blockedBy = [] }) => blockedBy.length === 0 && memberIds.includes(state.memberId ?? ""))
+            .map(nameOf);
+    }
+
+    /** Nodes that are being removed or rebuilt. Health checks of other operations ignore them. */
+    departingNodes(clusterId: string): string[] {
+        return [...this.actions]
+            .filter(([node, action]) => node.state.clusterId === clusterId && (action === "remove" || node.mayRebuild))
+            .map(([node]) => nameOf(node));
+    }
+
+    isLeaving(host: string): boolean {
+        return this.controllers("remove").some(({ inputs }) => isSameHost(inputs.host, host));
+    }
+
+    /** Those of these controllers whose removal has made its first change, so that they may no longer serve. */
+    halfRemoved(hosts: readonly string[]): string[] {
+        return this.controllers("remove")
+            .filter(({ progress, inputs }) => progress.begun && hosts.some((host) => isSameHost(host, inputs.host)))
+            .map(({ inputs }) => inputs.host);
+    }
+
+    /** Waits until the removal of this controller has finished, and returns why it can no longer be a helper. */
+    async untilLeft(host: string, log: Log): Promise<ConnectionError> {
+        const isRemoved = this.watchRemoval(host);
+        await untilEnded(() => (this.isLeaving(host) ? [host] : []), log);
+        return helperRemoved(host, isRemoved() ? "has removed" : "tried to remove");
+    }
+
+    /** The returned function reports whether this process has removed the controller since this call. */
+    watchRemoval(host: string): () => boolean {
+        const before = this.timesRemoved(host);
+        return () => this.timesRemoved(host) !== before;
+    }
+
+    /** True if another controller is being added to a cluster that lists one of the same controllers. */
+    isAddingController({ host, cluster }: NodeInputs): boolean {
+        const listed = new Set(cluster.controllers.map((one) => one.host));
+        return this.controllers("add").some(
+            ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
+        );
+    }
+
+    /** Records that this machine is going to join. The first machine with an ID keeps the claim. */
+    claimMachine(host: HostFacts): void {
+        if (host.machineId !== "" && this.cloneOf(host) === undefined) this.claimed.set(host.machineId, host);
+    }
+
+    /** The address of a different machine that has claimed the same machine ID. */
+    cloneOf(host: HostFacts): string | undefined {
+        const known = this.claimed.get(host.machineId);
+        return known === undefined || isSameMachine(known, host) ? undefined : known.address;
+    }
+
+    hasClaimed(hosts: readonly string[]): boolean {
+        return [...this.claimed.values()].some((host) => shareAddress(addressesOf(host), hosts));
+    }
+
+    private running(action: Action): TrackedNode[] {
+        return [...this.actions].flatMap(([node, own]) => (own === action ? [node] : []));
+    }
+
+    private controllers(action: Action): TrackedNode[] {
+        return this.running(action).filter(isController);
+    }
+
+    private removalsIn(clusterId: string | undefined): TrackedNode[] {
+        return this.running("remove").filter(({ state }) => state.clusterId === clusterId);
+    }
+
+    private timesRemoved(host: string): number {
+        return this.removals.get(normalAddress(host)) ?? 0;
+    }
+}
+
+/** The returned function is true if `others` was empty at this call and is empty again. */
+export function quietSince(others: () => readonly string[]): () => boolean {
+    const wasQuiet = others().length === 0;
+    return () => wasQuiet && others().length === 0;
+}
+
+/** Waits until `others` is empty. Must not be called while holding a lock. */
+export async function untilEnded(others: () => readonly string[], log: Log): Promise<undefined> {
+    const isTime = seldom();
+    const started = performance.now();
+    for (let names = others(); names.length > 0; names = others()) {
+        if (isTime()) log.line(`waiting for this run's operations on ${shortList(names)}`);
+        await sleep(pollInterval({ waited: performance.now() - started, lastPoll: 0 }, POLLING));
+        await requireEngine("waiting for other operations");
+    }
+}
+
+export function helperRemoved(host: string, did = "has removed"): ConnectionError {
+    return new ConnectionError({
+        stage: "using a helper controller",
+        host,
+        what: `this run ${did} it`,
+        advice: "Name another controller of this cluster in `cluster.controllers`.",
+    });
+}
+
+function isController({ inputs }: TrackedNode): boolean {
+    return inputs.role !== "worker";
+}
+
+function nameOf({ state, inputs }: TrackedNode): string {
+    return state.nodeName ?? inputs.host;
+}
+
+function isSameHost(one: string, other: string): boolean {
+    return normalAddress(one) === normalAddress(other);
+}
