@@ -14,6 +14,7 @@ const SECRET_FIELDS = new Set([
 ]);
 /** What is shorter occurs everywhere, `1` or `on`, and hides nothing. */
 const SHORTEST = 4;
+const LONGEST_LINE = 500;
 
 /**
  * Words of others, a command's output or the journal of k0s, with `…` in the place of every value of the program that may be a
@@ -26,6 +27,15 @@ export function withoutSecrets(words: string, inputs: Partial<NodeInputs>): stri
     // A secret may be a part of another one.
     const longestFirst = [...new Set(secrets)].sort((a, b) => b.length - a.length);
     return longestFirst.reduce((text, secret) => text.replaceAll(secret, "…"), words);
+}
+
+/** One line of another program's output, for a log or an error. Errors of image pulls quote URLs, with their logins and signatures. */
+export function redactedLine(text: string, inputs: Partial<NodeInputs>): string {
+    const line = withoutSecrets(text, inputs)
+        .replace(/\/\/[^\s/"]*@/g, "//…@")
+        .replace(/(\/\/[^\s"?]*)\?[^\s"]*/g, "$1?…")
+        .replace(/\s+/g, " ");
+    return line.length > LONGEST_LINE ? `${line.slice(0, LONGEST_LINE)}…` : line;
 }
 
 function secretsIn(value: unknown, isSecret: boolean): string[] {

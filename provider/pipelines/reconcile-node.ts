@@ -7,6 +7,7 @@ import { uncordonNode } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
+import { noteFailingPods } from "../stages/node/wait-for-pods";
 import type { HostOperation } from "../stages/operation";
 import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";
@@ -16,6 +17,7 @@ import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progres
 
 /** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
+    (action === "start" || action === "restart") && noteFailingPods,
     action === "start" && [startService, waitForService, waitForKubelet],
     action === "restart" && [restartForNode, waitForService, waitForKubelet],
     action !== "adopt" && waitForNode,

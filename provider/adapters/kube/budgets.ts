@@ -1,5 +1,6 @@
+import type { Requirement } from "../../model/selector";
 import { Fields } from "./fields";
-import type { BudgetStatus, DisruptionBudget, Requirement } from "./index";
+import type { BudgetStatus, DisruptionBudget } from "./index";
 
 export function parseBudget(json: unknown): DisruptionBudget {
     const budget = Fields.of(json);

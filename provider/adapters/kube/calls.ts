@@ -97,6 +97,16 @@ export class Calls {
     }
 }
 
+interface DeleteOptions {
+    readonly kind: string;
+    readonly apiVersion: string;
+    readonly preconditions: { readonly uid?: string; readonly resourceVersion?: string };
+}
+
+export function onlyWith(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
+    return { kind: "DeleteOptions", apiVersion: "v1", preconditions };
+}
+
 /** undefined for the statuses that are an answer too. */
 export async function unless<T>(statuses: readonly number[], call: Promise<T>): Promise<T | undefined> {
     try {

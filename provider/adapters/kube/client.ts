@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import { ApiError } from "../../basics/errors";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostView } from "../host";
-import { Calls, type CustomKind, parsedList, unless } from "./calls";
+import { Calls, type CustomKind, onlyWith, parsedList, unless } from "./calls";
 import { CertificateClient } from "./certificates";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
@@ -24,6 +24,7 @@ import { nodeConfigInForce, ownServer, type Server } from "./own-server";
 import { leaseJson, microTime, parseControlNode, parseEtcdMember, parseLease, parseNode, parsePod } from "./parse";
 import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
+import { SystemClient } from "./system";
 import { KubeTransport } from "./transport";
 
 const NODES = "/api/v1/nodes";
@@ -79,12 +80,14 @@ class KubeClient implements Kube {
     private readonly calls: Calls;
     readonly mke: MkeClient;
     readonly storage: StorageClient;
+    readonly system: SystemClient;
     readonly certificates: CertificateClient;
 
     constructor(private readonly transport: KubeTransport) {
         this.calls = new Calls(transport);
         this.mke = new MkeClient(this.calls);
         this.storage = new StorageClient(this.calls);
+        this.system = new SystemClient(this.calls);
         this.certificates = new CertificateClient(this.calls, transport.address);
     }
 
@@ -282,16 +285,6 @@ class KubeClient implements Kube {
         const body = onlyWith({ uid });
         await this.calls.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
     }
-}
-
-interface DeleteOptions {
-    readonly kind: string;
-    readonly apiVersion: string;
-    readonly preconditions: { readonly uid?: string; readonly resourceVersion?: string };
-}
-
-function onlyWith(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
-    return { kind: "DeleteOptions", apiVersion: "v1", preconditions };
 }
 
 function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {

@@ -1,6 +1,8 @@
 import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { MkeConfigObject, MkeReleaseObject, PatchOperation, PlanObject, WorkloadObject } from "../../model/mke";
+import type { Requirement } from "../../model/selector";
+import type { DaemonSet, SystemPod } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 
 /** The Kubernetes API of one controller, by its admin certificate through SSH. It does and never decides. */
@@ -37,6 +39,7 @@ export interface Kube {
     /** Of all namespaces. */
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
+    readonly system: KubeSystem;
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
     dynamicConfig(): Promise<unknown>;
@@ -68,6 +71,12 @@ export interface Kube {
     close(): void;
 }
 
+/** Workloads of the `kube-system` namespace. */
+export interface KubeSystem {
+    podsOn(nodeName: string): Promise<readonly SystemPod[]>;
+    daemonSets(): Promise<readonly DaemonSet[]>;
+}
+
 /** Read-only: pulumi-mke never detaches a volume. */
 export interface KubeStorage {
     attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]>;
@@ -82,13 +91,6 @@ export interface PersistentVolume {
     readonly isHostPath: boolean;
     /** Required node affinity: a Node must meet all requirements of one term. */
     readonly nodeTerms: readonly (readonly Requirement[])[];
-}
-
-/** One expression of a label selector or a node selector. */
-export interface Requirement {
-    readonly key: string;
-    readonly operator: string;
-    readonly values: readonly string[];
 }
 
 export interface DisruptionBudget {

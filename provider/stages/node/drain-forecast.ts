@@ -1,6 +1,7 @@
 /** What a drain would run into. It only reads: even a dry-run eviction would call admission webhooks. */
-import type { DisruptionBudget, Kube, PersistentVolume, PodObject, Requirement } from "../../adapters/kube";
+import type { DisruptionBudget, Kube, PersistentVolume, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
+import { meetsAll, type Requirement } from "../../model/selector";
 import { mustGo } from "./drain-round";
 
 export interface BudgetHold {
@@ -59,12 +60,7 @@ export function budgetHolds(pods: readonly PodObject[], budgets: readonly Disrup
 }
 
 function selects({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {
-    const isMet = ({ key, operator, values }: Requirement): boolean => {
-        const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
-        const matches = value !== undefined && (operator.endsWith("In") ? values.includes(value) : true);
-        return operator === "NotIn" || operator === "DoesNotExist" ? !matches : matches;
-    };
-    return namespace === pod.namespace && selector?.every(isMet) === true;
+    return namespace === pod.namespace && selector !== undefined && meetsAll(labels, selector);
 }
 
 function nameOf({ namespace, name }: { readonly namespace: string; readonly name: string }): string {

@@ -1,7 +1,8 @@
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import type { Deadline, Look } from "../../basics/deadline";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { countRenewals } from "../../decide/state/renewals";
 import { type HostOperation, runsWorkloads } from "../operation";
+import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { nothingToDo, stage } from "../stage";
 
@@ -18,12 +19,11 @@ export const waitForKubelet = stage(
     ({ timeouts }) => timeouts.ready,
     async (operation: HostOperation, deadline: Deadline) => {
         if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no kubelet");
-        await waitFor<true>({
+        await explainedWait<true>(operation, {
             stage: STAGE,
-            host: operation.target.address,
             deadline,
             look: watchLease(operation, deadline),
-            advice: `The cause is in the journal of k0s${operation.kind}. Fix it, then run \`pulumi up\` again.`,
+            advice: () => `Check the journal of k0s${operation.kind}, fix the cause, then run \`pulumi up\` again.`,
         });
         return "its Lease was renewed";
     },

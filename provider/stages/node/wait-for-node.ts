@@ -1,17 +1,22 @@
-import { type Deadline, type Look, waitFor, type WaitOptions } from "../../basics/deadline";
-import { describeNotReady } from "../../decide/state/readiness";
+import type { Deadline, Look, WaitOptions } from "../../basics/deadline";
+import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
 import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
 import { type HostOperation, runsWorkloads } from "../operation";
+import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { milestone, nothingToDo, type Outcome } from "../stage";
+import { podEvidence, waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
 /** A worker may need a second start until the API server it joins through answers. */
 const RESTARTS_TO_GIVE_UP = 3;
 
-/** Waits until the Node is registered by this machine and, unless `waitFor` is "registered", Ready. A plain controller has no Node. */
+/**
+ * Waits until the Node is registered by this machine and, unless `waitFor` is "registered", until it and k0s's pods on it are Ready. A
+ * plain controller has no Node.
+ */
 export const waitForNode = milestone(
     STAGE,
     ({ timeouts }) => timeouts.ready,
@@ -32,19 +37,34 @@ async function untilReady(
     deadline: Deadline,
 ): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
-    const node = await waitFor<NodeObject>({
+    let last: NodeObject | undefined;
+    const node = await explainedWait<NodeObject>(operation, {
         stage: STAGE,
-        host: operation.target.address,
         deadline,
         ...patience,
-        look: () => lookForNode(operation, deadline),
-        advice: `Check the journal of k0s${operation.kind} on ${operation.target.address} and \`kubectl describe node ${operation.nodeName}\`; then run \`pulumi up\` again. If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`,
+        look: async () => {
+            last = await operation.cluster.kube.node(operation.nodeName);
+            return judgeNode(operation, last, deadline);
+        },
+        pods: async () => (last && hasWorkingKubelet(last) ? podEvidence(operation, last, deadline) : undefined),
+        advice: () => adviceFor(operation, last),
     });
+    await waitForPods(operation, node, { stage: STAGE, deadline });
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
-async function lookForNode(operation: HostOperation, deadline: Deadline): Promise<Look<NodeObject>> {
-    const node = await operation.cluster.kube.node(operation.nodeName);
+function adviceFor({ kind, target, nodeName }: HostOperation, node: NodeObject | undefined): string {
+    const describe = node === undefined ? "" : ` and \`kubectl describe node ${nodeName}\``;
+    const check = `Check the journal of k0s${kind} on ${target.address}${describe}; then run \`pulumi up\` again.`;
+    if (node === undefined || !awaitsNetwork(node)) return check;
+    return `${check} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
+}
+
+async function judgeNode(
+    operation: HostOperation,
+    node: NodeObject | undefined,
+    deadline: Deadline,
+): Promise<Look<NodeObject>> {
     if (node?.ready !== true) refuseRenamed(operation);
     if (node === undefined) {
         await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);

@@ -2,7 +2,7 @@ import { installFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { argumentsIn, unitPath, withArguments } from "../../adapters/k0s/unit-file";
 import { openHost } from "../../adapters/ssh/pool";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import type { Deadline, Look } from "../../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
 import { silentLog } from "../../basics/log";
 import { readCluster } from "../../cluster/cluster-view";
@@ -13,6 +13,7 @@ import type { Installation } from "../operation";
 import { markHost } from "../record-operation";
 import { answer, milestone, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { explainedWait } from "./explained-wait";
 import { putContent } from "./file-content";
 import { installWith, writeBlankToken, writeJoinGuard } from "./install-service";
 import { requireServiceStays } from "./service-stays";
@@ -57,11 +58,10 @@ export const waitForCluster = milestone(
                 throw error;
             });
         };
-        const advice =
+        const advice = (): string =>
             "Check `journalctl -u k0scontroller` on the host, correct the inputs, and run `pulumi up` again.";
-        const id = await waitFor({
+        const id = await explainedWait(founder, {
             stage: WAITING,
-            host: founder.inputs.host,
             deadline,
             maxInterval: 1000,
             look,

@@ -2,11 +2,12 @@ import { memberAt } from "../../model/addresses";
 import { countVoters, describeHealth } from "../../decide/plans/plan-common";
 import { majority } from "../../decide/plans/quorum";
 import { unchanged } from "../../decide/plans/refusal";
-import { type Deadline, waitFor, type WaitOptions } from "../../basics/deadline";
+import type { Deadline, WaitOptions } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
+import { explainedWait } from "./explained-wait";
 import { restart } from "./install-service";
 import { requireServiceStays } from "./service-stays";
 import { milestone, stage } from "../stage";
@@ -40,9 +41,8 @@ async function untilItAnswers(
 ): Promise<void> {
     const { target, inputs, kind } = operation;
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-    await waitFor<true>({
+    await explainedWait<true>(operation, {
         stage: STAGE,
-        host: target.address,
         deadline,
         ...patience,
         look: async () => {

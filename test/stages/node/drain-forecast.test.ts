@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import type { BudgetStatus, DisruptionBudget, PodObject, Requirement } from "../../../provider/adapters/kube";
+import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
+import type { Requirement } from "../../../provider/model/selector";
 import { budgetHolds, isLocalTo } from "../../../provider/stages/node/drain-forecast";
 
 const STARTING: PodObject = {

@@ -73,6 +73,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         deleteControlNode: async (_name, uid) => void (objects.controlNodes = without(objects.controlNodes, uid)),
         disruptionBudgets: async () => [],
         storage: { attachmentsOn: async () => [], volumeOfClaim: async () => undefined, volume: async () => undefined },
+        system: { podsOn: async () => [], daemonSets: async () => [] },
         dynamicConfig: async () => undefined,
         hasMke: async () => false,
         mke: fakeMke(calls, objects.mke ?? {}),

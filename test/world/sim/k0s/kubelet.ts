@@ -5,6 +5,7 @@ import { RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { NodeConfig } from "./node-config";
 import { newNode, nodeStatus, type NodeTraits, readyCondition } from "./objects";
+import { syncSystemPods } from "./system-pods";
 
 /** Where kubelets have their Leases, each named as its Node. */
 export const NODE_LEASES = "kube-node-lease";
@@ -112,6 +113,7 @@ export class Kubelet {
         });
         if (before === undefined) this.host.world.events.add("node", `${name} NotReady`);
         this.holdLease();
+        syncSystemPods(this.cluster, this.host, name);
         return before === undefined;
     }
 

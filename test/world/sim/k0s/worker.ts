@@ -7,9 +7,11 @@ import type { SimCluster } from "./cluster";
 import { K0sDaemon } from "./daemon";
 import { Kubelet } from "./kubelet";
 import { tokenServer } from "./node-config";
+import { missingImageLine } from "./system-pods";
 import { decodeToken } from "./token";
 
 const RETRY = 5;
+const POD_RETRY = 12;
 /** The kubelet's own where the cluster has node-local load balancing; kubelet.conf stays as it is (k0s 1.36.3, nllb). */
 export const NLLB_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
 const NODE_LOCAL = "https://127.0.0.1:7443";
@@ -67,8 +69,16 @@ export class WorkerDaemon extends K0sDaemon {
             );
         }
         this.writeFiles(cluster, server);
-        this.newKubelet(cluster).start(TIMING.workerReady);
+        this.startKubelet(cluster);
         this.later(TIMING.workerReady + TIMING.workerStatus, () => (this.statusAnswers = true));
+    }
+
+    /** Without its balancer the kubelet cannot reach the API, so only the log tells why. */
+    private startKubelet(cluster: SimCluster): void {
+        if (!hasNodeLocal(cluster) || !this.host.missingImages.has("nllb"))
+            return this.newKubelet(cluster).start(TIMING.workerReady);
+        this.unit.log(missingImageLine("nllb", this.config.nodeName, cluster.now()));
+        this.later(POD_RETRY, () => this.startKubelet(cluster));
     }
 
     private writeFiles(cluster: SimCluster, server: string): void {

@@ -68,6 +68,8 @@ export class SimHost {
     etcdHung = false;
     /** Programs that fail from now on: name → what they print on stderr. */
     readonly failing = new Map<string, string>();
+    /** System pods whose image it lacks and may not pull: `nllb`, or the name of a DaemonSet. */
+    readonly missingImages = new Set<string>();
     /** `AllowTcpForwarding no` in its sshd_config. */
     forbidsForwarding = false;
     private readonly rules: FirewallRule[] = [];

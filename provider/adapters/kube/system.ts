@@ -1,0 +1,105 @@
+import { BALANCER, type DaemonSet, type PodFault, type SystemPod, type Toleration } from "../../model/system-pods";
+import { requirementsOf } from "./budgets";
+import type { Calls } from "./calls";
+import { Fields } from "./fields";
+import type { KubeSystem } from "./index";
+import { parsePod } from "./parse";
+
+const PODS = "/api/v1/namespaces/kube-system/pods";
+const DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets";
+const STACK_LABEL = "k0s.k0sproject.io/stack";
+const COMPONENT_LABEL = "app.kubernetes.io/component";
+const STARTING = ["ContainerCreating", "PodInitializing"];
+
+export class SystemClient implements KubeSystem {
+    constructor(private readonly calls: Calls) {}
+
+    async podsOn(nodeName: string): Promise<readonly SystemPod[]> {
+        const pods = await this.calls.listAt(PODS, parseSystemPod, { fieldSelector: `spec.nodeName=${nodeName}` });
+        return pods.filter((pod) => pod !== undefined);
+    }
+
+    daemonSets(): Promise<readonly DaemonSet[]> {
+        return this.calls.listAt(DAEMON_SETS, parseDaemonSet);
+    }
+}
+
+/** undefined for a pod that has completed. */
+export function parseSystemPod(json: unknown): SystemPod | undefined {
+    const { name, phase, mirror, labels, deleting, ready = false } = parsePod(json);
+    if (phase === "Succeeded") return undefined;
+    const pod = Fields.of(json);
+    const status = pod.inner("status");
+    const containers = status.list("containerStatuses");
+    const owners = pod.inner("metadata").list("ownerReferences");
+    const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
+    const restarts = containers.flatMap(restartTime);
+    return {
+        name,
+        component: mirror && labels?.[COMPONENT_LABEL] === BALANCER ? BALANCER : daemonSet,
+        deleting,
+        ready,
+        containersReady: containers.length > 0 && containers.every((one) => one.flag("ready") === true),
+        restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts),
+        fault: faultOf(name, status),
+    };
+}
+
+function restartTime(container: Fields): number[] {
+    const startedAt = container.inner("state").inner("running").time("startedAt");
+    const crashed = (container.inner("lastState").inner("terminated").integer("exitCode") ?? 0) !== 0;
+    return crashed && startedAt !== undefined ? [Date.parse(startedAt)] : [];
+}
+
+function faultOf(pod: string, status: Fields): PodFault | undefined {
+    for (const container of [...status.list("initContainerStatuses"), ...status.list("containerStatuses")]) {
+        const state = container.inner("state");
+        const waiting = state.inner("waiting");
+        const reason = waiting.text("reason");
+        const exited = (reason === "CrashLoopBackOff" ? container.inner("lastState") : state).inner("terminated");
+        const exitCode = exited.integer("exitCode") ?? 0;
+        if (exitCode !== 0) {
+            const exit = `container ${container.needed("name")} exited with code ${exitCode}`;
+            const details = exited.text("message") ?? exited.text("reason");
+            return { pod, reason: "CrashLoopBackOff", message: details === undefined ? exit : `${exit}: ${details}` };
+        }
+        if (reason !== undefined && !STARTING.includes(reason))
+            return { pod, reason, message: waiting.text("message") ?? "" };
+    }
+    // The kubelet rejected or evicted the pod.
+    const reason = status.text("reason");
+    return reason === undefined ? undefined : { pod, reason, message: status.text("message") ?? "" };
+}
+
+export function parseDaemonSet(json: unknown): DaemonSet {
+    const daemonSet = Fields.of(json);
+    const [metadata, status] = [daemonSet.inner("metadata"), daemonSet.inner("status")];
+    const spec = daemonSet.inner("spec").inner("template").inner("spec");
+    const selector = Object.entries(spec.map("nodeSelector")).map(([key, value]) => ({
+        key,
+        operator: "In",
+        values: [value],
+    }));
+    const terms = spec
+        .inner("affinity")
+        .inner("nodeAffinity")
+        .inner("requiredDuringSchedulingIgnoredDuringExecution")
+        .list("nodeSelectorTerms");
+    // `matchFields` is not evaluated: a pod that such a term selects counts once it exists.
+    const evaluable = terms.filter((term) => !term.has("matchFields"));
+    return {
+        name: metadata.needed("name"),
+        ownedByK0s: metadata.map("labels")[STACK_LABEL] !== undefined,
+        rollingOut: (status.integer("updatedNumberScheduled") ?? 0) < (status.integer("desiredNumberScheduled") ?? 0),
+        nodeTerms: terms.length === 0 ? [selector] : evaluable.map((term) => [...selector, ...requirementsOf(term)]),
+        tolerations: spec.list("tolerations").map(parseToleration),
+    };
+}
+
+function parseToleration(toleration: Fields): Toleration {
+    return {
+        key: toleration.text("key") ?? "",
+        value: toleration.text("operator") === "Exists" ? undefined : (toleration.text("value") ?? ""),
+        effect: toleration.text("effect") ?? "",
+    };
+}

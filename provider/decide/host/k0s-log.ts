@@ -1,0 +1,82 @@
+/** Finds faults in the log of the k0s service, which includes the output of the kubelet and containerd. */
+import type { PodFault } from "../../model/system-pods";
+
+const ERRORS_KEPT = 4;
+
+const LOGRUS = /\blevel=(?<level>\w+) msg="(?<message>(?:[^"\\]|\\.)*)(?:"(?<fields>.*))?/;
+const ERROR_FIELD = /\berror="((?:[^"\\]|\\.)*)/;
+const KLOG = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
+const SYNC_ERROR = /^"Error syncing pod, skipping" err="(?<error>.*)" pod="kube-system\/(?<pod>[^"]+)"/;
+const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
+const BUNDLE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
+
+export interface LoggedFault extends PodFault {
+    /** The whole line. It has a timestamp, so it differs if the fault occurs again. */
+    readonly line: string;
+}
+
+export interface LogFindings {
+    /** The last fault of each pod of `kube-system`, since the last import of an image bundle. */
+    readonly faults: readonly LoggedFault[];
+    /** The last other errors, without repetitions, oldest first. */
+    readonly errors: readonly string[];
+    /** The last line about an image bundle. `importing`: the path of a bundle whose import has not finished. */
+    readonly bundle: { readonly line: string; readonly importing: string | undefined } | undefined;
+}
+
+export function findingsIn(log: string): LogFindings {
+    const faults = new Map<string, LoggedFault>();
+    const errors = new Map<string, string>();
+    let bundle: LogFindings["bundle"];
+    for (const line of log.split("\n")) {
+        const { message, error, source } = parseLine(line);
+        const aboutBundle = BUNDLE.exec(message);
+        if (aboutBundle !== null) {
+            bundle = { line, importing: aboutBundle.groups?.["importing"] };
+            faults.clear();
+        }
+        const fault = faultIn(message);
+        if (fault !== undefined) faults.set(fault.pod, { ...fault, line });
+        else if (error !== undefined) {
+            errors.delete(source);
+            errors.set(source, error);
+        }
+    }
+    return { faults: [...faults.values()], errors: [...errors.values()].slice(-ERRORS_KEPT), bundle };
+}
+
+interface LogLine {
+    readonly message: string;
+    /** Set if the line reports an error. */
+    readonly error: string | undefined;
+    /** Equal for repetitions of a line. */
+    readonly source: string;
+}
+
+/** k0s logs the output of its child processes at level info, whatever their own level. */
+function parseLine(line: string): LogLine {
+    const { level, message: quoted = line, fields = "" } = LOGRUS.exec(line)?.groups ?? {};
+    const message = unquoted(quoted);
+    const component = /\bcomponent=(\S+)/.exec(fields)?.[1] ?? "k0s";
+    const { severity = "", source, text = "" } = KLOG.exec(message)?.groups ?? {};
+    if (source !== undefined) {
+        const isError = "EF".includes(severity) || text.startsWith('"Probe failed"');
+        return { message: text, error: isError ? `${component}: ${text}` : undefined, source };
+    }
+    const cause = ERROR_FIELD.exec(fields)?.[1];
+    const isError = level === "error" || level === "fatal" || cause !== undefined || message.startsWith("Error: ");
+    const details = cause === undefined ? "" : `: ${unquoted(cause)}`;
+    return { message, error: isError ? `${component}: ${message}${details}` : undefined, source: message };
+}
+
+/** Messages are quoted up to three times: by the kubelet's error, by klog and by k0s. */
+function unquoted(text: string): string {
+    return text.replace(/\\+"/g, '"');
+}
+
+function faultIn(text: string): PodFault | undefined {
+    const { error, pod } = SYNC_ERROR.exec(text)?.groups ?? {};
+    if (error === undefined || pod === undefined) return undefined;
+    const { reason = "FailedSync", message = error } = SYNC_REASON.exec(error)?.groups ?? {};
+    return { pod, reason, message };
+}

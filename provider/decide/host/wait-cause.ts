@@ -1,0 +1,113 @@
+/** Explains why a node does not come up, and decides whether more waiting can help. */
+import { BALANCER, type PodFault } from "../../model/system-pods";
+import { describeFault } from "../state/system-pods";
+import type { LogFindings, LoggedFault } from "./k0s-log";
+
+/** Faults that last until an administrator acts. A failed pull is not one: registries and networks recover. */
+const PERMANENT = ["ErrImageNeverPull", "InvalidImageName"];
+
+/**
+ * Milliseconds for which a permanent fault is tolerated. k0s starts to import a new bundle 10 s after it arrives, so a failure that is
+ * logged later is final. A pod's status also has to outlast the kubelet's next attempt.
+ */
+const GRACE = { log: 15_000, status: 30_000 };
+
+export interface Evidence {
+    /** A monotonic clock, in milliseconds. */
+    readonly at: number;
+    readonly log: LogFindings;
+    /** From the API; undefined if the kubelet does not report to it. */
+    readonly pods: PodEvidence | undefined;
+}
+
+export interface PodEvidence {
+    /** Pods that the operation waits for, with the fault that their status shows. */
+    readonly awaited: readonly { readonly name: string; readonly fault: PodFault | undefined }[];
+    readonly ready: readonly string[];
+}
+
+export interface Subject {
+    readonly nodeName: string;
+    readonly dataDir: string;
+    /** The kubelet of a worker reaches the API only through the balancer. */
+    readonly isWorker: boolean;
+}
+
+export interface Cause {
+    /** The likeliest cause. Like `details`, it is not redacted. */
+    readonly summary: string | undefined;
+    readonly details: readonly string[];
+    /** undefined if the cause is not recognised. */
+    readonly advice: string | undefined;
+    readonly isPermanent: boolean;
+    readonly history: History;
+}
+
+/** What the next diagnosis needs from this one. */
+interface History {
+    readonly bundle: LogFindings["bundle"];
+    /** By pod: when its permanent fault was first seen, and its last line in the log. */
+    readonly faults: ReadonlyMap<string, { readonly since: number; readonly line: string | undefined }>;
+}
+
+export function diagnose(subject: Subject, evidence: Evidence, previous: Cause | undefined): Cause {
+    const { at, log, pods } = evidence;
+    // The line may have scrolled out of the part of the log that is read.
+    const bundle = log.bundle ?? previous?.history.bundle;
+    const hasImported = bundle?.importing !== undefined || bundle?.line !== previous?.history.bundle?.line;
+    const earlier = hasImported ? undefined : previous?.history.faults;
+    const logged = log.faults.filter(({ pod }) => pods?.ready.includes(pod) !== true);
+    const blocking = blockingFaults(subject, logged, pods);
+    const faults = new Map(
+        blocking
+            .filter(({ reason }) => PERMANENT.includes(reason))
+            .map(({ pod }) => {
+                const line = logged.find((one) => one.pod === pod)?.line;
+                return [pod, { since: earlier?.get(pod)?.since ?? at, line }] as const;
+            }),
+    );
+    const permanent = blocking.find(({ pod }) => {
+        const { since = at, line } = faults.get(pod) ?? {};
+        const hasRecurred = line !== undefined && line !== earlier?.get(pod)?.line;
+        const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
+        return (hasRecurred && at - since >= GRACE.log) || (isInStatus && at - since >= GRACE.status);
+    });
+    const main = permanent ?? blocking[0];
+    const others = [...blocking, ...logged.filter(({ pod }) => !blocking.some((one) => one.pod === pod))];
+    const importing = bundle?.importing && `k0s is importing ${bundle.importing}`;
+    const details = [...others.filter((fault) => fault !== main).map(describeFault), ...log.errors];
+    return {
+        summary: importing ?? (main && describeFault(main)),
+        details,
+        advice: importing === undefined ? main && adviceFor(main, subject) : undefined,
+        isPermanent: permanent !== undefined,
+        history: { bundle, faults },
+    };
+}
+
+/** The log knows faults that no status shows: those of the pod's sandbox, and all of a Node that could not register. */
+function blockingFaults(
+    { nodeName, isWorker }: Subject,
+    logged: readonly LoggedFault[],
+    pods: PodEvidence | undefined,
+): PodFault[] {
+    const balancer = isWorker && pods === undefined ? [{ name: `${BALANCER}-${nodeName}`, fault: undefined }] : [];
+    return [...balancer, ...(pods?.awaited ?? [])].flatMap(
+        ({ name, fault }) => fault ?? logged.find(({ pod }) => pod === name) ?? [],
+    );
+}
+
+function adviceFor({ pod, reason, message }: PodFault, { nodeName, dataDir }: Subject): string {
+    const isBalancer = pod === `${BALANCER}-${nodeName}`;
+    const setting = isBalancer ? "`spec.network.nodeLocalLoadBalancing`" : "`spec.images`";
+    const role = isBalancer ? `Pod ${pod} is the node-local load balancer, the node's route to the API. ` : "";
+    const bundle = `add an image bundle that contains it to ${dataDir}/images (\`files\`)`;
+    if (reason === "ErrImageNeverPull")
+        return `${role}The image is missing and may not be pulled: ${bundle}, or correct the image or its pull policy in ${setting}.`;
+    if (reason === "InvalidImageName") return `${role}Correct the image's name in ${setting}.`;
+    if (reason.includes("Image") || /\bpull\b.*\bimage\b/.test(message))
+        return `${role}The host cannot pull the image: check its name, and the host's access to the registry (DNS, proxy, credentials), or ${bundle}.`;
+    if (reason === "CrashLoopBackOff")
+        return `${role}The container's output is on the host, in /var/log/pods/kube-system_${pod}_*.`;
+    return `${role}Check the errors of the kubelet and containerd in the log of k0s on the host.`;
+}

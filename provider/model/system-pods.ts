@@ -1,0 +1,53 @@
+import type { Requirement } from "./selector";
+
+/** The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's name. */
+export const BALANCER = "nllb";
+
+/** The DaemonSets without which a node is not usable, each with the manifest that k0s writes for it below its data directory. */
+export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
+    "kube-proxy": "manifests/kubeproxy/kube-proxy.yaml",
+    "kube-router": "manifests/kuberouter/kube-router.yaml",
+    "calico-node": "manifests/calico/calico-DaemonSet-calico-node.yaml",
+};
+
+/** A pod of `kube-system` that has not completed. */
+export interface SystemPod {
+    readonly name: string;
+    /** The name of its DaemonSet, or `BALANCER`. undefined for any other pod. */
+    readonly component: string | undefined;
+    readonly deleting: boolean;
+    /** Its Ready condition, which the node controller clears when the kubelet is silent. */
+    readonly ready: boolean;
+    /** The kubelet's last report, which outlives the kubelet. */
+    readonly containersReady: boolean;
+    /** When a container last started again after a crash, in milliseconds since 1970. */
+    readonly restartedAt: number | undefined;
+    readonly fault: PodFault | undefined;
+}
+
+/** Why a pod cannot start or keep running. */
+export interface PodFault {
+    readonly pod: string;
+    /** The kubelet's, for example `ImagePullBackOff`. */
+    readonly reason: string;
+    /** Not redacted. */
+    readonly message: string;
+}
+
+export interface DaemonSet {
+    readonly name: string;
+    /** k0s applies it, as opposed to an administrator or an add-on. */
+    readonly ownedByK0s: boolean;
+    /** Some of its pods still have an earlier template. */
+    readonly rollingOut: boolean;
+    /** A Node must meet all requirements of one term. */
+    readonly nodeTerms: readonly (readonly Requirement[])[];
+    readonly tolerations: readonly Toleration[];
+}
+
+/** An empty key or effect, or an undefined value, matches any. */
+export interface Toleration {
+    readonly key: string;
+    readonly value: string | undefined;
+    readonly effect: string;
+}

@@ -1,0 +1,75 @@
+import { Deadline, type Look, waitFor, type WaitOptions } from "../../basics/deadline";
+import { CommandError, TimeoutError } from "../../basics/errors";
+import { optional } from "../../basics/optional";
+import { findingsIn } from "../../decide/host/k0s-log";
+import { type Cause, diagnose, type PodEvidence } from "../../decide/host/wait-cause";
+import { redactedLine } from "../../model/secrets";
+import type { Installation } from "../operation";
+
+/** Milliseconds before the first diagnosis, and between two. A healthy node is usually up before the first. */
+const DIAGNOSIS_INTERVAL = 4000;
+const LOG_TIMEOUT = 5000;
+/** A kubelet that cannot reach the API logs dozens of lines between two attempts to start a pod. */
+const LOG_LINES = 400;
+const DETAILS_SHOWN = 8;
+
+export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"> {
+    /** For a cause that is not recognised. */
+    readonly advice?: () => string;
+    readonly pods?: () => Promise<PodEvidence | undefined>;
+}
+
+/**
+ * `waitFor`, for anything that depends on the k0s service of a host. While the wait lasts, it searches the service's log and the pods'
+ * statuses for the cause. It reports the cause as progress and in its error, and fails early if waiting cannot help.
+ */
+export async function explainedWait<T>(operation: Installation, options: ExplainedWait<T>): Promise<T> {
+    const { advice, pods, ...wait } = options;
+    const { stage, deadline } = wait;
+    const { inputs, target } = operation;
+    let cause: Cause | undefined;
+    let due = performance.now() + DIAGNOSIS_INTERVAL;
+    const withCause = (text: string, summary = cause?.summary): string =>
+        summary === undefined ? text : `${text}; ${redactedLine(summary, inputs)}`;
+    const explanation = (): { readonly output: string | undefined; readonly advice: string | undefined } => ({
+        output: cause?.details
+            .slice(-DETAILS_SHOWN)
+            .map((line) => redactedLine(line, inputs))
+            .join("\n"),
+        advice: cause?.advice === undefined ? advice?.() : `${cause.advice} Then run \`pulumi up\` again.`,
+    });
+    const look = async (): Promise<Look<T>> => {
+        if (performance.now() >= due) {
+            cause = await findCause(operation, pods, cause);
+            due = performance.now() + DIAGNOSIS_INTERVAL;
+        }
+        const found = await wait.look();
+        if ("done" in found || cause?.isPermanent !== true) return found;
+        throw new CommandError({ stage, host: target.address, what: withCause(found.seen), ...explanation() });
+    };
+    const report = (seen: string): void => {
+        const last = cause?.details.at(-1);
+        deadline.tell(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
+    };
+    try {
+        return await waitFor({ ...wait, host: target.address, deadline: deadline.heardBy(report), look });
+    } catch (error) {
+        if (!(error instanceof TimeoutError)) throw error;
+        cause = await findCause(operation, pods, cause);
+        throw new TimeoutError({ ...error.details, what: withCause(error.details.what), ...explanation() });
+    }
+}
+
+/** Neither source is essential: the wait continues without one that fails. */
+async function findCause(
+    { target, kind, nodeName, inputs }: Installation,
+    readPods: ExplainedWait<unknown>["pods"],
+    previous: Cause | undefined,
+): Promise<Cause> {
+    const [log = "", pods] = await Promise.all([
+        optional(target.journal(kind, LOG_LINES, Deadline.after(LOG_TIMEOUT))),
+        readPods && optional(readPods()),
+    ]);
+    const subject = { nodeName, dataDir: inputs.dataDir, isWorker: kind === "worker" };
+    return diagnose(subject, { at: performance.now(), log: findingsIn(log), pods }, previous);
+}

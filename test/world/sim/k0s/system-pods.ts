@@ -1,0 +1,53 @@
+import type { SimHost } from "../model/host";
+import { type KubeObject, RESOURCES } from "../model/store";
+import type { SimCluster } from "./cluster";
+
+const NAMESPACE = "kube-system";
+
+/** Simulated clusters have none of k0s's DaemonSets unless a test adds them. Each kubelet starts their pods when it registers. */
+export function addDaemonSet({ store }: SimCluster, name: string): void {
+    const labels = { "k0s.k0sproject.io/stack": name.replace("-", "") };
+    const spec = { template: { spec: { tolerations: [{ operator: "Exists" }] } } };
+    store.create(RESOURCES.daemonSets, { metadata: { name, namespace: NAMESPACE, labels }, spec });
+}
+
+/** Creates the Node's pod of each DaemonSet, or updates its status. */
+export function syncSystemPods({ store }: SimCluster, host: SimHost, nodeName: string): void {
+    for (const { metadata } of store.list(RESOURCES.daemonSets, NAMESPACE)) {
+        const pod = systemPod(metadata.name, nodeName, host.missingImages.has(metadata.name));
+        store.delete(RESOURCES.pods, pod.metadata.name, NAMESPACE);
+        store.create(RESOURCES.pods, pod);
+    }
+}
+
+function systemPod(
+    component: string,
+    nodeName: string,
+    lacksImage: boolean,
+): Pick<KubeObject, "metadata" | "spec" | "status"> {
+    const owner = { apiVersion: "apps/v1", kind: "DaemonSet", name: component, uid: component, controller: true };
+    const state = lacksImage
+        ? { waiting: { reason: "ErrImageNeverPull", message: neverPull(component) } }
+        : { running: {} };
+    return {
+        metadata: { name: `${component}-${nodeName}`, namespace: NAMESPACE, ownerReferences: [owner] },
+        spec: { nodeName, containers: [{ name: component }] },
+        status: {
+            phase: lacksImage ? "Pending" : "Running",
+            conditions: [{ type: "Ready", status: lacksImage ? "False" : "True" }],
+            containerStatuses: [{ name: component, ready: !lacksImage, state }],
+        },
+    };
+}
+
+function neverPull(component: string): string {
+    return `Container image "quay.io/k0sproject/${component}:v1" is not present with pull policy of Never`;
+}
+
+/** What k0s logs each time its kubelet fails to start the pod. */
+export function missingImageLine(component: string, nodeName: string, time: string): string {
+    const quoted = JSON.stringify;
+    const error = `failed to "StartContainer" for "${component}" with ErrImageNeverPull: ${quoted(neverPull(component))}`;
+    const klog = `E0101 00:00:00.000000     412 pod_workers.go:1324] "Error syncing pod, skipping" err=${quoted(error)} pod="${NAMESPACE}/${component}-${nodeName}"`;
+    return `time="${time}" level=info msg=${quoted(klog)} component=kubelet stream=stderr`;
+}
