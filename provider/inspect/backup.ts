@@ -1,7 +1,7 @@
 import { prefixedLog } from "../basics/log";
 import type { LookInputs } from "../inputs/functions";
 import type { BackupInputs } from "../model/inputs";
-import { backUpToDirectory } from "../stages/membership/backup-archive";
+import { backUpToDirectory, describeArchive } from "../stages/membership/backup-archive";
 import { type Asker, throughCluster } from "./way";
 
 /** Backs a cluster up into a directory on this machine, as the operations do. Answers path and size. */
@@ -10,9 +10,10 @@ export function backUpCluster(
     backup: BackupInputs & { readonly directory: string },
     asker: Asker,
 ): Promise<string> {
-    return throughCluster(inputs, asker, (cluster, deadline) => {
+    return throughCluster(inputs, asker, async (cluster, deadline) => {
         const log = prefixedLog(asker.name, asker.tell);
         const operation = { cluster, log, nodeName: cluster.helperFacts.nodeName, inputs: { backup } };
-        return backUpToDirectory(operation, { when: "before", change: "backup" }, backup.directory, deadline);
+        const moment = { when: "before", change: "backup" } as const;
+        return describeArchive(await backUpToDirectory(operation, moment, backup.directory, deadline));
     });
 }

@@ -57,6 +57,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
 
     it("stay on the controller that helped", async () => {
         const { id, outs } = await create();
+        newRun();
         await controller.delete(id, outs);
         assert.deepEqual(names(kept()), [
             "time-c2-after-add.tar.gz",
@@ -95,6 +96,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
         assert.deepEqual(sim.find("c2").files.list("/etc/pulumi-mke"), []);
         c1.failing.delete("backup");
         const { id, outs } = await create();
+        newRun();
         c1.failing.set("backup", "the disk is full");
         await assert.rejects(controller.delete(id, outs), { message: /the disk is full/ });
         assert.equal(sim.members().length, 2);

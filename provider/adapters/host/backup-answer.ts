@@ -5,13 +5,14 @@ import { lines } from "./values";
 
 /** The values of the script `backup`. */
 export function backupValues(request: BackupRequest, host: string): ProgramValues {
-    const { k0sPath, dataDir, directory, name, keep, files, omitBundles } = request;
+    const { k0sPath, dataDir, directory, name, keep, spare = "", files, omitBundles } = request;
     return {
         K0S: k0sPath,
         DATA_DIR: dataDir,
         DIRECTORY: directory,
         NAME: name,
         KEEP: String(keep),
+        SPARE: spare,
         FILES: lines(files, host),
         BUNDLES: omitBundles === true ? "omit" : "include",
         MARKER: MARKER_PATH,

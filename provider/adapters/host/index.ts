@@ -184,6 +184,8 @@ export interface BackupRequest {
     readonly name: string;
     /** Archives that stay in the directory, this one included. 0: this one has another name there, to be fetched and removed. */
     readonly keep: number;
+    /** Path of an archive that stays in addition to those. */
+    readonly spare?: string | undefined;
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
     /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */

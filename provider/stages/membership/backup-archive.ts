@@ -1,13 +1,14 @@
 import { createHash, type Hash } from "node:crypto";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { BackupArchive } from "../../adapters/host";
+import type { BackupArchive, BackupRequest } from "../../adapters/host";
 import { encryptWithPassphrase } from "../../adapters/local/age";
 import { LocalDirectory } from "../../adapters/local/new-file";
 import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
 import { inMiB } from "../../basics/text";
+import type { HostedArchive, StoredArchive } from "../../model/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { referredFiles } from "../files/referred-files";
@@ -16,7 +17,7 @@ const STAGE = "backing up";
 
 /** On a controller; outside everything that `k0s reset` and our own clean-up remove. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
-/** How many archives stay there (safety.md 23). */
+/** How many archives stay there, besides the run's first (safety.md 23). */
 const BACKUPS_KEPT = 5;
 
 /** Which of an operation's two backups it is. */
@@ -39,9 +40,22 @@ function inName(change: BackupMoment["change"]): string {
 type BackedUp = Pick<Operation, "cluster" | "log" | "nodeName"> & { readonly inputs: Pick<NodeInputs, "backup"> };
 
 /** A backup that stays on the helper: `<time>-<node>-<before|after>-<add|remove>.tar.gz`, the helper's time. */
-export async function backUpOnHelper(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<string> {
-    const { path, size } = await makeArchive(operation, moment, BACKUPS_KEPT, deadline);
-    return `${urlHost(operation.cluster.helper.address)}:${path} (${inMiB(size)})`;
+export async function backUpOnHelper(
+    operation: Operation,
+    moment: BackupMoment,
+    deadline: Deadline,
+): Promise<HostedArchive> {
+    const { backups, cluster } = operation;
+    const retention = { keep: BACKUPS_KEPT, spare: backups.first?.path };
+    const { path, size, sha256 } = await makeArchive(operation, moment, retention, deadline);
+    const archive = { path, size, sha256, host: cluster.helper };
+    backups.first ??= archive;
+    return archive;
+}
+
+/** Location and size, for the log. */
+export function describeArchive({ host, path, size }: StoredArchive): string {
+    return `${host === undefined ? "" : `${urlHost(host.address)}:`}${path} (${inMiB(size)})`;
 }
 
 /**
@@ -53,11 +67,11 @@ export async function backUpToDirectory(
     moment: BackupMoment,
     directory: string,
     deadline: Deadline,
-): Promise<string> {
+): Promise<StoredArchive> {
     const { inputs, cluster, nodeName } = operation;
     const local = new LocalDirectory(directory, "backup.directory", STAGE);
     await local.prepare();
-    const archive = await makeArchive(operation, moment, 0, deadline);
+    const archive = await makeArchive(operation, moment, { keep: 0 }, deadline);
     try {
         await local.requireSpace(archive.size);
         const { content } = await cluster.helper.openFile(archive.path, deadline);
@@ -71,7 +85,7 @@ export async function backUpToDirectory(
             name,
             passphrase === undefined ? proven : await encryptWithPassphrase(proven, passphrase),
         );
-        return `${path} (${inMiB(archive.size)})`;
+        return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
         // The next backup removes it too, so that a broken connection leaves nothing for good.
         await cluster.helper.removeFiles([archive.path], deadline).catch(() => undefined);
@@ -81,7 +95,7 @@ export async function backUpToDirectory(
 async function makeArchive(
     { cluster, log, nodeName }: BackedUp,
     { when, change }: BackupMoment,
-    keep: number,
+    retention: Pick<BackupRequest, "keep" | "spare">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helper, helperFacts, config } = cluster;
@@ -91,7 +105,7 @@ async function makeArchive(
             dataDir: helperFacts.dataDir,
             directory: BACKUP_DIRECTORY,
             name: `${nodeName}-${when}-${inName(change)}`,
-            keep,
+            ...retention,
             files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
         },

@@ -1,9 +1,19 @@
+import { existsSync } from "node:fs";
 import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
+import { coversJoins, isStillCurrent } from "../../decide/plans/backup-reuse";
+import type { BackupContext, StoredArchive } from "../../model/backups";
 import type { Operation } from "../operation";
 import { action, milestone, onlyWhere } from "../stage";
-import { type BackupMoment, backUpOnHelper, backUpToDirectory } from "./backup-archive";
+import {
+    type BackupMoment,
+    backUpOnHelper,
+    backUpToDirectory,
+    describeArchive,
+    isMembershipChange,
+} from "./backup-archive";
+import { handOverFirstBackup } from "./backup-handover";
 
 type Change = Exclude<BackupMoment["change"], "backup">;
 
@@ -45,9 +55,48 @@ function isWanted({ inputs }: Operation, _: Change): boolean {
     return !inputs.backup.skip;
 }
 
-function take(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<string> {
-    const { directory } = operation.inputs.backup;
-    return directory === undefined
+async function take(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<string> {
+    const reused = await findReusable(operation, moment, deadline);
+    const archive = reused ?? (await takeNew(operation, moment, deadline));
+    const { host } = archive;
+    if (moment.change === "remove" && host !== undefined)
+        await handOverFirstBackup(operation, { ...archive, host }, deadline);
+    return `${reused === undefined ? "" : "reusing "}${describeArchive(archive)}`;
+}
+
+async function takeNew(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<StoredArchive> {
+    const { backups, inputs } = operation;
+    const { directory } = inputs.backup;
+    backups.reusable = undefined;
+    const context = moment.when === "after" ? await contextOf(operation) : undefined;
+    const archive = await (directory === undefined
         ? backUpOnHelper(operation, moment, deadline)
-        : backUpToDirectory(operation, moment, directory, deadline);
+        : backUpToDirectory(operation, moment, directory, deadline));
+    if (context !== undefined) {
+        const isOfNewCluster = moment.change === "add" && context.memberIds.length === 1;
+        backups.reusable = { ...context, archive, isOfNewCluster };
+    }
+    return archive;
+}
+
+/** An archive on a controller counts only if it is on this operation's helper: any other controller may be the one that leaves. */
+async function findReusable(
+    operation: Operation,
+    { when, change }: BackupMoment,
+    deadline: Deadline,
+): Promise<StoredArchive | undefined> {
+    const { backups, cluster, inputs } = operation;
+    const previous = backups.reusable;
+    if (previous === undefined || !isMembershipChange(change)) return undefined;
+    const { archive } = previous;
+    if (change === "add" && coversJoins(previous, inputs.backup)) return archive;
+    if (when === "after" || !isStillCurrent(previous, await contextOf(operation))) return undefined;
+    if (archive.host === undefined) return existsSync(archive.path) ? archive : undefined;
+    const isIntact = (await cluster.helper.sha256(archive.path, deadline)) === archive.sha256;
+    return isIntact ? { ...archive, host: cluster.helper } : undefined;
+}
+
+async function contextOf({ cluster, inputs }: Operation): Promise<BackupContext> {
+    const { members } = await cluster.etcd.members();
+    return { settings: inputs.backup, memberIds: members.map(({ id }) => id), time: Date.now() };
 }

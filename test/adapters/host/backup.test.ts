@@ -11,6 +11,7 @@ const VALUES = {
     DIRECTORY,
     NAME: "c3-before-add",
     KEEP: "5",
+    SPARE: "",
     FILES: "",
     BUNDLES: "omit",
     MARKER: "/run/marker",
@@ -112,6 +113,19 @@ describeHosts("the program that backs a controller up", () => {
         assert.equal(seen.length - kept.length, 1);
     });
 
+    it("spares the named archive when it prunes older ones", () => {
+        const old = [1, 2, 3, 4, 5, 6].map((day) => `2026010${day}T000000Z-c${day}-after-remove.tar.gz`);
+        const { seen } = backUp(
+            { SPARE: `${DIRECTORY}/${old[0]}` },
+            `cd ${DIRECTORY}; touch ${old.join(" ")}; cd /`,
+            LIST,
+        );
+        assert.deepEqual(
+            seen.filter((name) => !OWN.test(name)),
+            [old[0], ...old.slice(2)],
+        );
+    });
+
     it("never writes over another of the same second and name", () => {
         const name = "20260101T000000Z-c3-before-add.tar.gz";
         const { exitCode, stderr, seen } = backUp(
@@ -143,7 +157,7 @@ describeHosts("the program that backs a controller up", () => {
         const { seen } = backUp(
             {},
             `cd ${DIRECTORY}; mkdir .unfinished-99999999 .unfinished-$$; : >.unfinished-99999999/etcd-snapshot.db
-            : >.outgoing-12; cd /`,
+            : >.outgoing-12; : >.pulumi-mke-upload-Ab12Cd; cd /`,
             `${LIST} | sed "s/-$$\\$/-ours/"`,
         );
         assert.deepEqual(

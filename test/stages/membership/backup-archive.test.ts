@@ -12,6 +12,7 @@ import {
     type BackupMoment,
     backUpOnHelper,
     backUpToDirectory,
+    describeArchive,
 } from "../../../provider/stages/membership/backup-archive";
 import { openWithAge } from "../../world/support/age";
 import { only } from "../../world/support/fake-calls";
@@ -63,7 +64,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const { operation } = world({});
         const helper = { ...operation.cluster.helper, address: "fd00::11" };
         const onIpv6 = { ...operation, cluster: { ...operation.cluster, helper } };
-        const told = await backUpOnHelper(onIpv6, BEFORE, Deadline.afterSeconds(600));
+        const told = describeArchive(await backUpOnHelper(onIpv6, BEFORE, Deadline.afterSeconds(600)));
         assert.equal(told, `[fd00::11]:${OUTGOING} (0.2 MiB)`);
     });
 

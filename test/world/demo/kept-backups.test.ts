@@ -7,11 +7,11 @@ const backup = (minute: number, what: string): string => `${FOLDER}/20261129T200
 const kept = (files: readonly string[], mode = 0o600) => keptBackups(files, () => mode);
 
 describe("what the demo lets stay on a machine", () => {
-    it("is the last five backups of the cluster, by their names", () => {
-        const files = [1, 2, 3, 4, 5].map((minute) => backup(minute, `c${minute}-before-remove`));
+    it("is at most six backups of the cluster, by their names", () => {
+        const files = [1, 2, 3, 4, 5, 6].map((minute) => backup(minute, `c${minute}-before-remove`));
         const oldest = backup(0, "c9-after-add");
         assert.deepEqual(kept([...files, oldest]), {
-            backups: [1, 2, 3, 4, 5].map((minute) => `c${minute}-before-remove`),
+            backups: [1, 2, 3, 4, 5, 6].map((minute) => `c${minute}-before-remove`),
             others: [oldest],
         });
     });

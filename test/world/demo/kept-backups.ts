@@ -1,5 +1,5 @@
-/** What docs/backups.md says of a controller that helped: the last five backups of the cluster stay on it, for root alone. */
-const KEPT = 5;
+/** What docs/backups.md says of a controller that helped: the last five backups and the run's first stay on it, for root alone. */
+const KEPT = 6;
 const MODE = 0o600;
 const NAME =
     /^\/var\/lib\/pulumi-mke\/backups\/\d{8}T\d{6}Z-(?<node>[a-z0-9]+)-(?<moment>(?:before|after)-(?:add|remove))\.tar\.gz$/;

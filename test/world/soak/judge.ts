@@ -1,3 +1,4 @@
+import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { isDeepStrictEqual } from "node:util";
 import { RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
 import { NO_QUORUM } from "../sim/invariants";
@@ -39,6 +40,12 @@ interface Backups {
     readonly files: unknown;
     readonly folder: string;
     readonly made: Set<string>;
+}
+
+/** A removal copies the run's first backup to its helper, and removes the temporary file if that fails. */
+function isBackupCopy({ what, values }: SimEvent): boolean {
+    const path = values?.["FILE"] ?? values?.["FILES"] ?? what;
+    return /^(upload-|take |remove-files)/.test(what) && path.includes(`${BACKUP_DIRECTORY}/`);
 }
 
 /**
@@ -127,7 +134,7 @@ export class Judge {
             this.violations.push(`${what} was sent to ${host}, another machine than it was meant for, ${when}`);
         if (kind !== "stream" && (kind !== "program" || LOOKING.has(what))) return;
         const stranger = [...this.strangers].find(([{ name }]) => name === host)?.[1];
-        const isAsked = stranger?.isHere === true && HELPING.test(what);
+        const isAsked = stranger?.isHere === true && (HELPING.test(what) || isBackupCopy(event));
         const isStrange = stranger !== undefined && !isAsked && (stranger.mayBeAdopted !== true || what === "reset");
         if (isAlone && !this.isOurs(host))
             this.violations.push(`${what} on ${host}, which serves a cluster of its own, ${when}`);

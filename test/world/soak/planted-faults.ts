@@ -237,7 +237,10 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "older backups go",
-        edits: [{ file: "adapters/host/backup-answer", from: "KEEP: String(keep)", to: 'KEEP: "1"' }],
+        edits: [
+            { file: "adapters/host/backup-answer", from: "KEEP: String(keep)", to: 'KEEP: "1"' },
+            { file: "adapters/host/backup-answer", from: "SPARE: spare", to: 'SPARE: ""' },
+        ],
         in: { ...CALM, change: "add", backups: true },
     },
     {

@@ -1,6 +1,7 @@
 #!/bin/sh
 # in:  K0S, DATA_DIR, DIRECTORY, NAME (what follows the time in the archive's name), KEEP (archives that stay in DIRECTORY,
 #      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line),
+#      SPARE (path of an archive that stays in addition to those),
 #      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
 #
@@ -11,12 +12,12 @@
 umask 077
 images=$DATA_DIR/images
 
-# Their names end with the process that works on them; an archive to be fetched belongs to none any more.
+# Their names end with the process that works on them; an archive in transfer belongs to none any more.
 remove_leftovers() {
     for left in "$DIRECTORY"/.unfinished-*; do
         if [ -d "$left" ] && ! kill -0 "${left##*-}" 2>/dev/null; then rm -rf "$left"; fi
     done
-    rm -f "$DIRECTORY"/.outgoing-*
+    rm -f "$DIRECTORY"/.outgoing-* "$DIRECTORY"/.pulumi-mke-upload-*
 }
 
 # without_bundles COMMAND…: runs it in a mount namespace of its own, in which the images directory is empty. `k0s backup` has no
@@ -158,7 +159,7 @@ remove_old() {
         [ "$old" != "$final" ] || continue
         printf '%s\n' "${old##*/}"
     done | grep -E '^[0-9]{8}T[0-9]{6}Z-.+-(before|after)-(add|remove)\.tar\.gz$' | sort -r | tail -n "+$KEEP" |
-        while IFS= read -r old; do rm -f "$DIRECTORY/$old"; done
+        while IFS= read -r old; do [ "$DIRECTORY/$old" = "${SPARE:-}" ] || rm -f "$DIRECTORY/$old"; done
 }
 
 for program in tar gzip awk; do

@@ -42,8 +42,15 @@ export const backup: Program = async (host, values) => {
     const time = new Date().toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const name = keep === 0 ? ".outgoing-1" : `${time}-${values.get("NAME")}.tar.gz`;
     host.files.write(`${directory}/${name}`, content, 0o600);
-    const kept = host.files.list(directory).filter((one) => /-(add|remove)\.tar\.gz$/.test(one));
-    if (keep > 0) for (const old of kept.slice(0, -keep)) host.files.remove(`${directory}/${old}`);
+    const kept = host.files.list(directory).filter((one) => one !== name && /-(add|remove)\.tar\.gz$/.test(one));
+    const expired =
+        keep === 0
+            ? []
+            : kept
+                  .reverse()
+                  .slice(keep - 1)
+                  .map((old) => `${directory}/${old}`);
+    for (const path of expired) if (path !== values.get("SPARE")) host.files.remove(path);
     const sum = createHash("sha256").update(content).digest("hex");
     const without = values.lines("FILES").filter((path) => !host.files.isFile(path));
     return [

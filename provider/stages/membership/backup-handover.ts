@@ -1,0 +1,41 @@
+import type { Deadline } from "../../basics/deadline";
+import { messageOf } from "../../basics/errors";
+import type { HostedArchive } from "../../model/backups";
+import type { Operation } from "../operation";
+import { describeArchive } from "./backup-archive";
+
+/** Milliseconds. A dead controller must not hold up its own removal. */
+const REACH_LIMIT = 20_000;
+
+/**
+ * Copies the run's first backup to the helper of a removal. The helper outlives that removal, and its own removal passes the archive
+ * on, so the archive ends up on a controller that stays. If the copy fails, the removal's own backup, `fallback`, takes its place.
+ */
+export async function handOverFirstBackup(
+    operation: Operation,
+    fallback: HostedArchive,
+    deadline: Deadline,
+): Promise<void> {
+    const { backups, cluster, log } = operation;
+    const { first } = backups;
+    if (first === undefined || first.host === cluster.helper) return;
+    try {
+        if ((await cluster.helper.sha256(first.path, deadline)) !== first.sha256)
+            await copy(first, operation, deadline);
+        backups.first = { ...first, host: cluster.helper };
+    } catch (error) {
+        backups.first = fallback;
+        const what = `the run's first backup, ${describeArchive(first)}, was not copied to ${cluster.helper.address}`;
+        log.line(`warning: ${what}: ${messageOf(error)}`, "quiet");
+    }
+}
+
+/** Streams from one SSH connection into the other. The helper's own backup has already created the directory, with mode 0700. */
+async function copy(archive: HostedArchive, { cluster, log }: Operation, deadline: Deadline): Promise<void> {
+    const { host, path, size, sha256 } = archive;
+    if (!(await host.exists(path, deadline.within(REACH_LIMIT)))) throw new Error("it no longer exists");
+    const { content } = await host.openFile(path, deadline);
+    const file = { path, mode: 0o600, user: "0", group: "0", isNew: true };
+    await cluster.helper.putFile(file, content, { size, sha256 }, deadline).finally(() => content.destroy());
+    log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helper })}`);
+}
