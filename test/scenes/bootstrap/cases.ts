@@ -5,6 +5,7 @@ import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
 import { k0sProgram } from "../../world/sim/model/k0s-program";
 import { Site, type SiteProgram } from "../../world/soak/site";
+import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, isStart, ONE, THREE, TWO } from "./case";
 import { DEPENDENT_CASES } from "./dependent-cases";
 import { ONCE_CASES } from "./once-cases";
@@ -149,6 +150,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     },
     ...ONCE_CASES,
     ...DEPENDENT_CASES,
+    ...BACKUP_CASES,
     { title: "resumes after a kill at any change @long", play: () => killEverywhere(1, () => undefined) },
     {
         title: "resumes after a kill at every third change, a reboot and the loss of the state @long",

@@ -26,7 +26,8 @@ async function onPrevious(site: Site, controllers: readonly string[], more: Site
 async function around({ sim }: Site, script: string, milestone: typeof isRestart, action: () => Promise<unknown>) {
     const since = sim.events.length;
     await action();
-    const events = sim.events.slice(since);
+    // Removals also upload the run's first backup.
+    const events = sim.events.slice(since).filter(({ values }) => values?.["FILE"]?.endsWith(".tar.gz") !== true);
     const at = events.findIndex(milestone);
     assert.notEqual(at, -1);
     const hosts = (some: typeof events) =>
