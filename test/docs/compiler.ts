@@ -4,6 +4,8 @@ import { root } from "../world/support/root";
 
 /** As much of the packages beside this one as the pages use; the real ones are several hundred megabytes. */
 const OTHERS = `
+type Value = import("@pulumi/pulumi").Input<string>;
+type Creates<Args> = new (name: string, args: Args) => import("@pulumi/pulumi").CustomResource;
 declare module "@pulumi/aws" {
     import * as pulumi from "@pulumi/pulumi";
     export namespace ec2 {
@@ -14,7 +16,13 @@ declare module "@pulumi/aws" {
             keyName?: pulumi.Input<string>;
             privateIp?: pulumi.Input<string>;
             vpcSecurityGroupIds?: pulumi.Input<pulumi.Input<string>[]>;
+            sourceDestCheck?: pulumi.Input<boolean>;
+            rootBlockDevice?: { volumeSize?: number };
         }
+        const Subnet: Creates<{ vpcId: Value; cidrBlock?: Value; availabilityZone?: Value }>;
+        const RouteTable: Creates<{ vpcId: Value; routes?: { cidrBlock?: Value; natGatewayId?: Value }[] }>;
+        const RouteTableAssociation: Creates<{ routeTableId: Value; subnetId?: Value }>;
+        const SecurityGroup: Creates<{ vpcId?: Value }>;
         class Instance extends pulumi.CustomResource {
             constructor(name: string, args: InstanceArgs, options?: pulumi.CustomResourceOptions);
             readonly privateIp: pulumi.Output<string>;
@@ -24,6 +32,18 @@ declare module "@pulumi/aws" {
             instanceStateNames?: pulumi.Input<string>[];
         }): pulumi.Output<{ ids: string[] }>;
     }
+    export namespace vpc {
+        interface SecurityGroupIngressRuleArgs {
+            securityGroupId: Value;
+            ipProtocol: Value;
+            cidrIpv4?: Value;
+            referencedSecurityGroupId?: Value;
+            fromPort?: number;
+            toPort?: number;
+        }
+        const SecurityGroupIngressRule: Creates<SecurityGroupIngressRuleArgs>;
+        const SecurityGroupEgressRule: Creates<SecurityGroupIngressRuleArgs>;
+    }
 }
 declare module "@pulumi/openstack" {
     import * as pulumi from "@pulumi/pulumi";
@@ -32,12 +52,30 @@ declare module "@pulumi/openstack" {
             imageName?: pulumi.Input<string>;
             flavorName?: pulumi.Input<string>;
             keyPair?: pulumi.Input<string>;
-            networks?: pulumi.Input<pulumi.Input<{ name?: pulumi.Input<string> }>[]>;
+            networks?: pulumi.Input<pulumi.Input<{ uuid?: Value }>[]>;
+            securityGroups?: Value[];
         }
         class Instance extends pulumi.CustomResource {
             constructor(name: string, args?: InstanceArgs, options?: pulumi.CustomResourceOptions);
             readonly accessIpV4: pulumi.Output<string>;
         }
+    }
+    export namespace networking {
+        interface SecGroupRuleArgs {
+            securityGroupId: Value;
+            direction: Value;
+            ethertype: Value;
+            protocol?: Value;
+            remoteIpPrefix?: Value;
+            remoteGroupId?: Value;
+            portRangeMin?: number;
+            portRangeMax?: number;
+        }
+        const Network: new (name: string) => pulumi.CustomResource;
+        const Subnet: Creates<{ networkId: Value; cidr?: Value; dnsNameservers?: Value[] }>;
+        const RouterInterface: Creates<{ routerId: Value; subnetId?: Value }>;
+        const SecGroup: new (name: string) => pulumi.CustomResource & { name: pulumi.Output<string> };
+        const SecGroupRule: Creates<SecGroupRuleArgs>;
     }
 }
 declare module "@pulumi/kubernetes" {

@@ -26,8 +26,12 @@ describe("examples", () => {
 
     it("have programs that the compiler accepts", () => {
         assert.ok(PROJECTS.length >= 8);
-        const programs = PROJECTS.map((name) => [`${name}.ts`, textOf(name, "index.ts")] as const);
+        const programs = PROJECTS.map((name) => [`examples/${name}/index.ts`, textOf(name, "index.ts")] as const);
         assert.deepEqual(complaintsAbout(new Map(programs)), []);
+    });
+
+    it("have the same network in both EC2 projects, which share a description", () => {
+        assert.equal(textOf("ec2-fixed-addresses", "network.ts"), textOf("ec2", "network.ts"));
     });
 
     for (const name of PROJECTS) {
@@ -35,7 +39,7 @@ describe("examples", () => {
             const project = parse(textOf(name, "Pulumi.yaml")) as { name: string; runtime: string };
             const manifest = JSON.parse(textOf(name, "package.json")) as { dependencies: Record<string, string> };
             assert.deepEqual([project.name, project.runtime], [name, "nodejs"]);
-            const imported = [...textOf(name, "index.ts").matchAll(/ from "(?<from>[^"]+)";$/gm)];
+            const imported = [...textOf(name, "index.ts").matchAll(/ from "(?<from>[^".][^"]*)";$/gm)];
             const needed = new Set(["@pulumi/pulumi", ...imported.map(({ groups }) => groups?.["from"] ?? "")]);
             // Installed from a tarball or git: a dependency by name would install whatever the npm registry has under that name.
             assert.ok(needed.delete("pulumi-mke"));

@@ -34,6 +34,8 @@ describeEngine("replacing machines that keep their addresses, with the program o
         await scene.engine.configure({
             "mke:ami": image,
             "mke:subnet": "subnet",
+            "mke:keyName": "key",
+            "mke:securityGroup": "group",
             "mke:privateKey": scene.sim.privateKey,
         });
         return (await scene.engine.up(programOf(scene, cloud, source))).changes;

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import * as pulumi from "@pulumi/pulumi";
 import { afterEach, it } from "mocha";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
 import { describeEngine, type Scene, watchVoters } from "../e2e/scene";
+import { cloudPackages } from "./cloud-packages";
 import { addMachines, exampleProgram, textOf } from "./example";
 
 describeEngine("the examples with machines of a cloud", (start) => {
@@ -13,9 +15,10 @@ describeEngine("the examples with machines of a cloud", (start) => {
     const configure = ({ sim, engine }: Scene, image: string) =>
         engine.configure({
             ...{ "mke:ami": image, "mke:image": image, "mke:privateKey": sim.privateKey },
-            ...{ "mke:subnet": "subnet", "mke:keyName": "key", "mke:securityGroup": "group" },
+            ...{ "mke:vpc": "vpc", "mke:natGateway": "nat", "mke:zone": "a", "mke:keyName": "key" },
+            ...{ "mke:subnetCidr": "10.77.0.0/16", "mke:adminCidr": "10.78.0.0/24" },
             ...{ "mke:controllerFlavor": "large", "mke:workerFlavor-a": "large", "mke:workerFlavor-b": "large" },
-            ...{ "mke:keyPair": "key", "mke:network": "private" },
+            ...{ "mke:keyPair": "key", "mke:router": "router", "mke:dnsServer": "10.78.0.2" },
             ...{ "mke:bastion": sim.bastion.host, "mke:bastionPort": String(sim.bastion.port) },
         });
 
@@ -24,10 +27,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
             const scene = await start([], { isBlank: true });
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
-            const program = exampleProgram(sim, example, {
-                "@pulumi/aws": { ec2: { Instance: ec2InstancesOf(cloud.url) } },
-                "@pulumi/openstack": { compute: { Instance: openstackInstancesOf(cloud.url) } },
-            });
+            const program = exampleProgram(sim, example, packagesOf(cloud));
             await configure(scene, "old");
             await engine.up(program);
             assert.equal(sim.members().length, 3);
@@ -57,10 +57,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
         addMachines(sim, textOf("ec2-fixed-addresses"));
         for (const host of sim.hosts) host.powerOff();
         cloud = await Cloud.start(sim, "c1");
-        const aws = {
-            ec2: { Instance: ec2InstancesOf(cloud.url), getInstancesOutput: cloud.getInstances.bind(cloud) },
-        };
-        const program = exampleProgram(sim, "ec2-fixed-addresses", { "@pulumi/aws": aws });
+        const program = exampleProgram(sim, "ec2-fixed-addresses", packagesOf(cloud));
         await configure(scene, "old");
         await engine.up(program);
         assert.equal(sim.members().length, 3);
@@ -74,3 +71,19 @@ describeEngine("the examples with machines of a cloud", (start) => {
         assert.equal((await engine.preview(program))["replace"], 6);
     });
 });
+
+/** Instances are simulated machines. Network resources exist only in the state. */
+function packagesOf(cloud: Cloud): Record<string, unknown> {
+    const inert = (type: string) =>
+        class extends pulumi.ComponentResource {
+            readonly id = pulumi.output(type);
+
+            constructor(name: string) {
+                super(`test:network:${type}`, name);
+            }
+        };
+    return cloudPackages(inert, {
+        ec2: { Instance: ec2InstancesOf(cloud.url), getInstancesOutput: cloud.getInstances.bind(cloud) },
+        compute: { Instance: openstackInstancesOf(cloud.url) },
+    });
+}

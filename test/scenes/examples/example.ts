@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import * as mke from "pulumi-mke";
@@ -41,5 +41,18 @@ export function exampleProgram(
         };
         return { controllers: controllers.map(reached), workers: workers.map(reached) };
     };
-    return asProgram(source, { "pulumi-mke": { ...mke, hostsFromFile }, ...others });
+    return projectOf(example, { "pulumi-mke": { ...mke, hostsFromFile }, ...others }, source);
+}
+
+/** Runs an example with these modules in place of its packages, after its `network.ts` if it has one. */
+export function projectOf(
+    example: string,
+    modules: Readonly<Record<string, unknown>>,
+    source = textOf(example),
+): PulumiFn {
+    if (!existsSync(pathIn(example, "network.ts"))) return asProgram(source, modules);
+    return async () => {
+        const network = await asProgram(textOf(example, "network.ts"), modules)();
+        return asProgram(source, { ...modules, "./network": network })();
+    };
 }

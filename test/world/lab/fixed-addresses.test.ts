@@ -29,7 +29,13 @@ describeOnOwnLab("replacing the machines of controllers that keep their addresse
     /** As a person who sets the image and runs `pulumi up`. */
     const up = async (image: string): Promise<UpSummary> => {
         const { privateKey } = lab().connection;
-        await lab().engine.configure({ "mke:ami": image, "mke:subnet": "subnet", "mke:privateKey": privateKey });
+        await lab().engine.configure({
+            "mke:ami": image,
+            "mke:subnet": "subnet",
+            "mke:keyName": "key",
+            "mke:securityGroup": "group",
+            "mke:privateKey": privateKey,
+        });
         return lab().engine.up(programOf(lab(), cloud));
     };
 

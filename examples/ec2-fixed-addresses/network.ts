@@ -1,0 +1,39 @@
+import * as aws from "@pulumi/aws";
+import * as pulumi from "@pulumi/pulumi";
+
+/** k0s's default `spec.network.podCIDR`. */
+const POD_CIDR = "10.244.0.0/16";
+
+const config = new pulumi.Config();
+export const vpcId = config.require("vpc");
+
+export const subnet = new aws.ec2.Subnet("nodes", {
+    vpcId,
+    cidrBlock: config.require("subnetCidr"),
+    availabilityZone: config.require("zone"),
+});
+
+// Nodes have no public address. They download k0s and images through the NAT gateway.
+const routeTable = new aws.ec2.RouteTable("nodes", {
+    vpcId,
+    routes: [{ cidrBlock: "0.0.0.0/0", natGatewayId: config.require("natGateway") }],
+});
+const route = new aws.ec2.RouteTableAssociation("nodes", { subnetId: subnet.id, routeTableId: routeTable.id });
+
+export const securityGroup = new aws.ec2.SecurityGroup("nodes", { vpcId });
+const securityGroupId = securityGroup.id;
+const ingress = (name: string, args: Omit<aws.vpc.SecurityGroupIngressRuleArgs, "securityGroupId">) =>
+    new aws.vpc.SecurityGroupIngressRule(name, { securityGroupId, ...args });
+const fromAdmin = { cidrIpv4: config.require("adminCidr"), ipProtocol: "tcp" };
+
+/** Nodes depend on these, so that they can be reached from before they join until after they have left. */
+export const connectivity = [
+    route,
+    ingress("ssh", { ...fromAdmin, fromPort: 22, toPort: 22 }),
+    ingress("api", { ...fromAdmin, fromPort: 6443, toPort: 6443 }),
+    ingress("nodes", { referencedSecurityGroupId: securityGroupId, ipProtocol: "-1" }),
+    // A reference to the group matches only the instances' own addresses.
+    ingress("pods", { cidrIpv4: POD_CIDR, ipProtocol: "-1" }),
+    // The provider removes the egress rule that AWS adds to a new group.
+    new aws.vpc.SecurityGroupEgressRule("all", { securityGroupId, cidrIpv4: "0.0.0.0/0", ipProtocol: "-1" }),
+];

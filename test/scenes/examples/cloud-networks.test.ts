@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { cloudPackages } from "./cloud-packages";
+import { projectOf, textOf } from "./example";
+
+interface Declared {
+    readonly type: string;
+    readonly args: Readonly<Record<string, unknown>>;
+    readonly dependsOn: unknown;
+}
+
+/** What an example declares, with one machine per component. A resource's ID and name are its type; a setting's value is its key. */
+async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Declared[]; settings: string[] }> {
+    const declared: Declared[] = [];
+    const settings: string[] = [];
+    const classOf = (type: string) =>
+        class implements Declared {
+            readonly type = type;
+            readonly id = type;
+            readonly name = type;
+            readonly dependsOn: unknown;
+
+            constructor(
+                name: string,
+                readonly args: { machine?: (name: string, options: object, key: string) => unknown } = {},
+                options?: { dependsOn?: unknown },
+            ) {
+                this.dependsOn = options?.dependsOn;
+                declared.push(this);
+                args.machine?.(name, {}, "a");
+            }
+        };
+    class Config {
+        readonly get = (): undefined => undefined;
+        readonly getNumber = this.get;
+        readonly require = (key: string): string => (settings.push(key), key);
+        readonly requireSecret = this.require;
+    }
+    const output = { apply: (): undefined => undefined };
+    const Instance = classOf("Instance");
+    await projectOf(example, {
+        ...cloudPackages(classOf, {
+            ec2: { Instance, getInstancesOutput: () => ({ ids: output }) },
+            compute: { Instance },
+        }),
+        "@pulumi/pulumi": { Config, all: () => output },
+        "pulumi-mke": { MkeControlPlane: classOf("MkeControlPlane"), MkeWorkerPool: classOf("MkeWorkerPool") },
+    })();
+    const of = (types: RegExp): Declared[] => {
+        const found = declared.filter(({ type }) => types.test(type));
+        assert.notEqual(found.length, 0, `${example} declares no ${types.source}`);
+        return found;
+    };
+    return { of, settings };
+}
+
+describe("the networks of the cloud examples", () => {
+    for (const example of ["ec2", "ec2-fixed-addresses"]) {
+        it(`${example} lets packets with pod addresses leave and enter every instance`, async () => {
+            const { of } = await declaredBy(example);
+            for (const { args } of of(/^Instance$/)) {
+                assert.deepEqual([args["sourceDestCheck"], args["vpcSecurityGroupIds"]], [false, ["SecurityGroup"]]);
+            }
+            const unrestricted = of(/IngressRule$/).filter(({ args }) => args["ipProtocol"] === "-1");
+            assert.deepEqual(
+                unrestricted.map(({ args }) => args["cidrIpv4"] ?? args["referencedSecurityGroupId"]),
+                ["SecurityGroup", "10.244.0.0/16"],
+            );
+        });
+    }
+
+    it("openstack encapsulates pod traffic, and allows it between all instances", async () => {
+        const { of } = await declaredBy("openstack");
+        assert.deepEqual(of(/^MkeControlPlane$/)[0]?.args["k0sConfig"], {
+            spec: { network: { provider: "calico", calico: { mode: "vxlan", overlay: "Always", mtu: 1400 } } },
+        });
+        for (const { args } of of(/^Instance$/)) assert.deepEqual(args["securityGroups"], ["SecGroup"]);
+        const unrestricted = of(/Rule$/).filter(({ args }) => args["protocol"] === undefined);
+        assert.deepEqual(
+            unrestricted.map(({ args }) => args["remoteGroupId"]),
+            ["SecGroup"],
+        );
+    });
+
+    for (const [example, readme] of [
+        ["ec2", "ec2"],
+        ["ec2-fixed-addresses", "ec2"],
+        ["openstack", "openstack"],
+    ] as const) {
+        it(`${example} makes its nodes depend on the route and on every rule`, async () => {
+            const { of } = await declaredBy(example);
+            const needed = [...of(/^(RouteTableAssociation|RouterInterface)$/), ...of(/Rule$/)];
+            for (const { dependsOn } of of(/^Mke/)) assert.deepEqual(dependsOn, needed);
+        });
+
+        it(`${example} documents every setting that it requires`, async () => {
+            const { settings } = await declaredBy(example);
+            assert.ok(settings.includes("adminCidr"));
+            assert.deepEqual(
+                settings.filter((key) => !textOf(readme, "README.md").includes(`\`${key}\``)),
+                [],
+            );
+        });
+    }
+});
