@@ -2,26 +2,28 @@
 # Builds etcd, etcdctl and the Kubernetes programs that a k0s without embedded binaries looks for, from their Go
 # modules, into DIR. Cold, on 2 cores: etcd 45 s, kube-apiserver 4 min, kubelet, controller-manager and scheduler 2 min more.
 #   components.sh DIR [NAME...]      NAME: etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet
-# Only where they are named: openrc, Debian's packages as they lie below /usr, unpacked in DIR/openrc and not installed; and
-# openssh, the newest of conda-forge in DIR/openssh, by micromamba.
-# K8S_VERSION and ETCD_VERSION choose the releases. A program that DIR already holds is not built again.
+# On request: openrc (Debian's packages, unpacked in DIR/openrc), openssh (conda-forge's, in DIR/openssh), and for the default
+# cluster kube-proxy, konnectivity-server, konnectivity-agent, and conda-forge's coredns and traefik.
+# K8S_VERSION, ETCD_VERSION and KONNECTIVITY_VERSION choose the releases. A program that DIR already holds is not built again.
 set -euo pipefail
 [ $# -ge 1 ] || { sed -n 2,7p "$0"; exit 2; }
 mkdir -p "$1"
-DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.36.3} ETCD=${ETCD_VERSION:-3.6.14}
+DIR=$(cd "$1" && pwd) K8S=${K8S_VERSION:-1.36.3} ETCD=${ETCD_VERSION:-3.6.14} KONNECTIVITY=${KONNECTIVITY_VERSION:-0.36.0}
 shift
 W=$(mktemp -d)
 trap 'rm -rf "$W"' EXIT
 mkdir "$W/out"
 export CGO_ENABLED=0 GOFLAGS=-buildvcs=false
 
-etcd=() kube=() openrc="" openssh=""
+etcd=() kube=() konnectivity=() conda=() openrc="" openssh=""
 for n in "${@:-etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet}"; do
   for m in $n; do
     [ ! -e "$DIR/$m" ] || continue
     case $m in
       etcd | etcdctl) etcd+=("$m") ;;
       kube*) kube+=("$m") ;;
+      konnectivity-server | konnectivity-agent) konnectivity+=("${m#*-}") ;;
+      coredns | traefik) conda+=("$m") ;;
       openrc) openrc=yes ;;
       openssh) openssh=yes ;;
       *) echo "components: unknown program $m" >&2; exit 2 ;;
@@ -77,6 +79,20 @@ if [ ${#kube[@]} -gt 0 ]; then
     build "k8s.io/kubernetes/cmd/$n" "$n" -tags providerless \
       -ldflags "-s -w -X $V.gitVersion=v$K8S -X $V.gitMajor=1 -X $V.gitMinor=${minor%%.*}"
   done
+fi
+
+if [ ${#konnectivity[@]} -gt 0 ]; then
+  mkdir -p "$W/konnectivity"
+  cd "$W/konnectivity"
+  module=sigs.k8s.io/apiserver-network-proxy
+  printf 'module lab\n\ngo 1.26.0\n\nrequire %s v%s\n\nreplace %s => %s v%s\n' \
+    "$module" "$KONNECTIVITY" "$module/konnectivity-client" "$module/konnectivity-client" "$KONNECTIVITY" > go.mod
+  for n in "${konnectivity[@]}"; do build "$module/cmd/$n" "konnectivity-$n" -mod=mod -ldflags '-s -w'; done
+fi
+
+if [ ${#conda[@]} -gt 0 ]; then
+  quiet micromamba create -y -q -p "$W/conda" -c conda-forge "${conda[@]}"
+  for n in "${conda[@]}"; do install -s "$W/conda/bin/$n" "$DIR/$n"; done
 fi
 
 if [ -n "$openrc" ]; then

@@ -32,6 +32,8 @@ export interface LabOptions {
     readonly onlyBindToAddress?: boolean;
     /** Installs the first controller in place of first-controller.sh; `false` leaves all machines blank. */
     readonly bootstrap?: false | ((machine: Machine) => Promise<void>);
+    /** `false` leaves the first controller without the image of the lab's pods. Default true. */
+    readonly image?: boolean;
     /** Instead of an engine whose output is shown. */
     readonly engine?: EngineOptions;
 }
@@ -59,7 +61,7 @@ export class Lab {
         const folder = await mkdtemp(join(tmpdir(), "pulumi-mke-lab-"));
         await machines.makeImage(join(folder, "image.tar"));
         for (const machine of [...controllers, w1]) await machines.bootMachine(machine);
-        await machines.placeImage(first, join(folder, "image.tar"));
+        if (options.image !== false) await machines.placeImage(first, join(folder, "image.tar"));
         const balancers = external ? await Promise.all([6443, 9443].map((port) => balance(port, controllers))) : [];
         const externalAddress = external ? GATEWAY : undefined;
         if (options.bootstrap !== false) {

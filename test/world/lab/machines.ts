@@ -117,6 +117,11 @@ export async function makeImage(file: string): Promise<void> {
     await run("bash", [join(SCRIPTS, "image.sh"), file]);
 }
 
+/** Builds the default cluster's image bundle for a k0s binary, without the omitted images. */
+export async function makeBundle(k0s: string, file: string, omitted: readonly string[]): Promise<void> {
+    await run("bash", [join(SCRIPTS, "bundle.sh"), k0s, file, ...omitted]);
+}
+
 /** What pods.yaml and the scripts beside it say. */
 export function textOf(script: string): Promise<string> {
     return readFile(join(SCRIPTS, script), "utf8");

@@ -90,6 +90,6 @@ export async function holdDrain(machine: Machine, node: string): Promise<{ relea
     return { release };
 }
 
-async function apply(machine: Machine, manifest: string): Promise<void> {
+export async function apply(machine: Machine, manifest: string): Promise<void> {
     await on(machine, `k0s kubectl apply -f - <<'EOF'\n${manifest}\nEOF`);
 }

@@ -1,0 +1,61 @@
+/** Checks the data plane with the pods of client.yaml. */
+import assert from "node:assert/strict";
+import { eventually } from "./checks";
+import { type Machine, on, textOf } from "./machines";
+import { apply, podsOf } from "./pods";
+
+const START_SECONDS = 120;
+/** A konnectivity agent restarts when the number of controllers changes, and then dials each controller. */
+const TUNNEL_SECONDS = 120;
+/** Longer than the timeout of a request. A longer silence means that the client was not running. */
+const SILENCE_SECONDS = 15;
+
+export class Clients {
+    private constructor(private readonly pods: readonly string[]) {}
+
+    /** Returns once the client on each worker has had a response. */
+    static async start(controller: Machine, workers: readonly Machine[]): Promise<Clients> {
+        await apply(controller, await textOf("client.yaml"));
+        await on(controller, `k0s kubectl rollout status deployment/web --timeout=${START_SECONDS}s`);
+        await on(controller, `k0s kubectl rollout status daemonset/client --timeout=${START_SECONDS}s`);
+        const pods = await podsOf(controller, "client");
+        assert.deepEqual(pods.map(({ node }) => node).sort(), workers.map(({ name }) => name).sort());
+        await eventually(START_SECONDS, async () => {
+            for (const { name } of pods) assert.notDeepEqual(await requestsOf(name, controller), []);
+        });
+        return new Clients(pods.map(({ name }) => name));
+    }
+
+    /** Asserts that `kubectl logs` works through every controller, and that no request has failed since the start. */
+    async assertServed(controllers: readonly Machine[]): Promise<void> {
+        for (const pod of this.pods) {
+            let requests: readonly Request[] = [];
+            for (const controller of controllers) {
+                await eventually(TUNNEL_SECONDS, async () => {
+                    requests = await requestsOf(pod, controller);
+                });
+            }
+            const failed = requests.filter(({ response }) => response !== "hello");
+            console.log(`lab: ${pod} made ${requests.length} requests, ${failed.length} failed`);
+            assert.deepEqual(failed, []);
+            const times = [...requests.map(({ time }) => Date.parse(time)), Date.now()];
+            const gaps = times.slice(1).map((time, index) => (time - (times[index] ?? time)) / 1000);
+            assert.ok(Math.max(...gaps) < SILENCE_SECONDS, `${pod} was silent for ${Math.max(...gaps)} s`);
+        }
+        // A restarted container has a new log, which would hide its failures.
+        const restarts = "get pods -l app=client -o jsonpath='{.items[*].status.containerStatuses[0].restartCount}'";
+        const [controller = assert.fail("no controller")] = controllers;
+        assert.equal(await on(controller, `k0s kubectl ${restarts}`), this.pods.map(() => 0).join(" "));
+    }
+}
+
+interface Request {
+    readonly time: string;
+    readonly response: string;
+}
+
+/** `k0s kubectl` uses the API server of its own host, which reaches the kubelet through konnectivity. */
+async function requestsOf(pod: string, controller: Machine): Promise<Request[]> {
+    const log = await on(controller, `k0s kubectl logs --timestamps --request-timeout=20s ${pod}`);
+    return [...log.matchAll(/^(\S+) (.*)$/gm)].map(([, time = "", response = ""]) => ({ time, response }));
+}

@@ -1,0 +1,111 @@
+/** The cluster that `bootstrap: true` creates: kube-proxy, kube-router, CoreDNS, konnectivity and node-local load balancing. */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { after, before } from "mocha";
+import { type FileArgs, type K0sConfig, MkeControlPlane, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import { parseDocument } from "yaml";
+import type { K0sBinary } from "./from-blank";
+import { describeOnOwnLab, type Lab } from "./lab";
+import * as machines from "./machines";
+import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, w1, WORKER_FLAGS } from "./machines";
+
+const BUNDLES = join(LAB_DIR, "bundles");
+
+export interface Release {
+    readonly k0s: K0sBinary;
+    readonly files: Readonly<Record<string, FileArgs>>;
+}
+
+export interface DefaultCluster {
+    /** Keyed by position, so another machine in the same position replaces the node. */
+    readonly controllers: readonly [Machine, ...Machine[]];
+    readonly workers: readonly Machine[];
+    readonly release: Release;
+    /** Overrides inputs of the worker pool. */
+    readonly pool?: Partial<MkeWorkerPoolArgs>;
+}
+
+/** Scenes on blank machines: the controllers and w1. They require KUBE_ROUTER_BINARY. */
+export function describeOnDefaultCluster(
+    title: string,
+    controllers: readonly Machine[],
+    scenes: (lab: () => Lab) => void,
+): void {
+    if (process.env["KUBE_ROUTER_BINARY"] === undefined) {
+        console.log(`lab: skipped "${title}", KUBE_ROUTER_BINARY is not set`);
+        return;
+    }
+    describeOnOwnLab(title, { controllers, bootstrap: false, external: false, image: false }, (lab) => {
+        before("prepares the machines", () => Promise.all([...controllers, w1].map(prepare)));
+        after("deletes the image bundles", () => rm(BUNDLES, { recursive: true, force: true }));
+        scenes(lab);
+    });
+}
+
+export async function addMachine(machine: Machine): Promise<void> {
+    await machines.bootMachine(machine);
+    await prepare(machine);
+}
+
+/** With the lab's own CNI configuration, Nodes would be Ready before kube-router runs. No DNS query leaves the lab. */
+async function prepare(machine: Machine): Promise<void> {
+    await on(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
+    await on(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
+}
+
+/** A k0s binary with its image bundle, from which images can be omitted. */
+export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<Release> {
+    const source = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
+    await machines.makeBundle(k0s.localPath, source, omitted);
+    return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
+}
+
+export function defaultProgram({ controllers, workers, release, pool }: DefaultCluster): PulumiFn {
+    return async () => {
+        const shared = {
+            ...release,
+            upgrade: "in-place",
+            connection: { user: "root", privateKey: await machines.labKey() },
+            preflight: { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false },
+        } as const;
+        const controlPlane = new MkeControlPlane("cp", {
+            ...shared,
+            hosts: Object.fromEntries(controllers.map(({ address }, index) => [`n${index + 1}`, address])),
+            bootstrap: true,
+            k0sConfig: await defaultConfig(),
+            installFlags: [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"],
+        });
+        const { drift } = new MkeWorkerPool("pool", {
+            ...shared,
+            cluster: controlPlane.cluster,
+            hosts: Object.fromEntries(workers.map(({ name, address }) => [name, address])),
+            installFlags: WORKER_FLAGS,
+            maxUnavailable: 1,
+            ...pool,
+        });
+        return { drift: [controlPlane.drift, drift] };
+    };
+}
+
+/** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, and the host's conntrack limit stays. */
+async function defaultConfig(): Promise<K0sConfig> {
+    const config = parseDocument(await machines.textOf("k0s.yaml"));
+    config.deleteIn(["spec", "api"]);
+    config.deleteIn(["spec", "storage"]);
+    config.setIn(["spec", "images"], { default_pull_policy: "Never" });
+    config.setIn(["spec", "network"], {
+        kubeProxy: { conntrack: { maxPerCore: 0 } },
+        nodeLocalLoadBalancing: { enabled: true, type: "Traefik", traefik: { imagePullPolicy: "Never" } },
+    });
+    return config.toJS() as K0sConfig;
+}
+
+/** Runs a step, prints its duration, and returns the duration in seconds. */
+export async function timed(step: string, action: () => Promise<unknown>): Promise<number> {
+    const start = performance.now();
+    await action();
+    const seconds = (performance.now() - start) / 1000;
+    console.log(`lab: ${step} took ${seconds.toFixed(0)} s`);
+    return seconds;
+}
