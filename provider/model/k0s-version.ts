@@ -15,6 +15,12 @@ export function isBeforeMinor(version: string, minor: number): boolean {
     return own !== undefined && (own.major < 1 || (own.major === 1 && own.minor < minor));
 }
 
+/** How many minor versions `version` is older than `other`. 0 if either cannot be parsed. */
+export function minorsBehind(version: string, other: string): number {
+    const [own, theirs] = [minorOf(version), minorOf(other)];
+    return own === undefined || theirs === undefined ? 0 : theirs.minor - own.minor;
+}
+
 /** Why this version cannot be installed, or undefined if it can. */
 export function unsupportedVersion(version: string): string | undefined {
     if (!isBeforeMinor(version, OLDEST_MINOR)) return undefined;

@@ -1,6 +1,7 @@
 import type { HostView } from "../adapters/host";
 import { apiAccessOf, apiServerOf } from "../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../adapters/k0s/network";
+import type { Kube } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { reasonOf } from "../basics/errors";
@@ -9,12 +10,14 @@ import { serverNames } from "../decide/plans/stranded";
 import { withPort } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import { kindOf } from "../model/inputs";
+import { minorsBehind } from "../model/k0s-version";
+import { DEFAULT_PROFILE } from "../model/worker-config";
 import { PROBE_TIMEOUT } from "../stages/checks/check-reachability";
 import type { Session } from "./session";
 
 /** Adds where the workers' API addresses lead, as the helper controller sees it (safety.md 20). A failed lookup leaves that unknown. */
 export async function withResolvedServers(
-    { cluster: { helper, config }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
+    { cluster: { helper, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
     facts: ClusterFacts,
     deadline: Deadline,
 ): Promise<ClusterFacts> {
@@ -26,7 +29,22 @@ export async function withResolvedServers(
         log.line(`the API servers that workers use could not be looked up: ${reasonOf(error)}`, "quiet");
         return undefined;
     });
-    return { ...facts, virtualAddresses: virtualAddressesOf(config), ...defined({ resolved }) };
+    const frozenServers = await readFrozenServers(kube, facts);
+    return { ...facts, virtualAddresses: virtualAddressesOf(config), ...defined({ resolved, frozenServers }) };
+}
+
+/** All profiles of one minor version list the same API servers. */
+async function readFrozenServers(kube: Kube, { nodes, helper }: ClusterFacts): Promise<ClusterFacts["frozenServers"]> {
+    const byVersion = new Map<string, readonly string[]>();
+    const byNode: Record<string, readonly string[]> = {};
+    for (const { name, kubeletVersion: version = "" } of nodes) {
+        if (minorsBehind(version, helper.k0sVersion) <= 0) continue;
+        const servers =
+            byVersion.get(version) ?? (await kube.mke.workerConfig(DEFAULT_PROFILE, version))?.apiServers ?? [];
+        byVersion.set(version, servers);
+        byNode[name] = servers;
+    }
+    return byVersion.size === 0 ? undefined : byNode;
 }
 
 /** Resolves the host names among the URLs on that host. */

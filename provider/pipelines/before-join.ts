@@ -5,6 +5,7 @@ import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { preflight } from "../stages/checks/preflight";
 import { tryBinarySource, verifySource } from "../stages/checks/verify-source";
+import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { checkFiles } from "../stages/files/program-files";
 import { tellImages } from "../stages/files/configuration-notes";
 import { foreseeRegistration } from "../stages/mke/update-mke-config";
@@ -19,6 +20,7 @@ export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controller
     preflight,
     tellImages,
     checkVersionsToInstall,
+    checkWorkerProfile,
     checkFiles,
     verifySource,
     foreseeRegistration,
@@ -31,6 +33,7 @@ export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controller
 export const checkAheadOfJoin = pipeline((_: HostOperation, controllers: readonly HostView[]) => [
     preflight,
     checkVersionsToInstall,
+    checkWorkerProfile,
     checkFiles,
     foreseeRegistration,
     step(checkReachability, controllers),

@@ -13,6 +13,7 @@ import { action } from "../stages/stage";
 import { stageUpgrade } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
+import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
 import type { NodeUpgrade } from "./upgrade-node";
 
@@ -33,6 +34,7 @@ export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
 /** Runs without a lock and does not affect the running k0s. No host receives a binary unless all are compatible. */
 export const prepareUpgrade = pipeline(
     (operation: HostOperation, plan: NodeUpgrade, { dependents, controllers }: OtherHosts) => {
+        const { cluster } = operation;
         const source = new Result(helperBinary(operation));
         const stageAndValidate = (change: VersionChange): Steps<Machine> => [
             step(stageUpgrade, change, source),
@@ -43,8 +45,8 @@ export const prepareUpgrade = pipeline(
         return (
             plan.restart && [
                 refuseWhileVersionsMove,
-                step(checkCompatibility, plan, controllers),
-                onEach(dependents, (change) => step(checkCompatibility, change, [])),
+                step(checkCompatibility, { ...plan, cluster }, controllers),
+                onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
                 plan.changes.files && checkFiles,
                 concurrently<HostOperation>(
                     [source.from(stageUpgrade, plan, source.value), step(validateSettings, plan)],
@@ -52,6 +54,8 @@ export const prepareUpgrade = pipeline(
                 ),
                 onEach(withoutSource, stageAndValidate),
                 step(supplyImages, dependents),
+                plan.isFirst && step(warnAboutCluster, plan),
+                () => warnOfMissingImages(cluster, [operation, ...dependents.map(({ machine }) => machine)], plan.to),
             ]
         );
     },

@@ -52,7 +52,9 @@ describe("image bundles in an upgrade", function () {
         it(`copies a bundle with ${title} to every node first, and keeps the old one until that node is upgraded`, async () => {
             const inputs = { ...(await start()), ...bundle(name, "new") };
             const atRestart: unknown[] = [];
-            world.sim.onEvent((event) => void (isRestart(event) && atRestart.push(["c1", "w1"].map(imagesOn))));
+            world.sim.onEvent((event) => {
+                if (isRestart(event)) atRestart.push(["c1", "w1"].map(imagesOn));
+            });
 
             await updateController(inputs);
             await update("w1", inputs);

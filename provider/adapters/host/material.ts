@@ -7,8 +7,8 @@ export interface HostMaterial {
     describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]>;
     /** Paths of the files in a directory and in its directories; none where there is no such directory. */
     list(directory: string, deadline: Deadline): Promise<readonly string[]>;
-    /** Those of the image bundles that the running k0s has imported since their last modification. Fails if containerd is unreachable. */
-    importedBundles(k0s: string, paths: readonly string[], deadline: Deadline): Promise<readonly string[]>;
+    /** Asks the containerd of the running k0s, and fails if that is unreachable. */
+    images(k0s: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages>;
     /** Makes the missing ones, for root; outer ones first. */
     makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void>;
     /** Gives files and directories their owner and group, by name; fails where the host has no such name. */
@@ -41,6 +41,12 @@ export interface FileFacts {
     readonly sha256: string | undefined;
     /** Size and time of writing, seconds since 1970, as the probe compares them; of files only. */
     readonly written?: string | undefined;
+}
+
+export interface HostImages {
+    readonly names: readonly string[];
+    /** Those of the given bundles that k0s has imported since their last modification. */
+    readonly imported: readonly string[];
 }
 
 export type OwnedPath = Pick<FileFacts, "path" | "mode" | "user" | "group">;

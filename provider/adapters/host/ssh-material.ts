@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, InputError } from "../../basics/errors";
-import type { FileFacts, HostMaterial, Names, OwnedPath, SelinuxChange } from "./material";
+import type { FileFacts, HostImages, HostMaterial, Names, OwnedPath, SelinuxChange } from "./material";
 import type { SelinuxRule } from "../../model/host";
 import type { ProgramName, ProgramValues } from "./program";
 import { lines, linesOf, octal } from "./values";
@@ -44,11 +44,17 @@ export class SshMaterial implements HostMaterial {
         return linesOf(answer);
     }
 
-    async importedBundles(k0s: string, paths: readonly string[], deadline: Deadline): Promise<readonly string[]> {
-        const values = { K0S: k0s, FILES: this.joined(paths) };
-        const output = linesOf(await this.run("imported-bundles", values, "listing images", "failed", deadline));
-        const sources = output.slice(paths.length).map(importTimes);
-        return paths.filter((path, index) => sources.some((times) => times.get(path) === Number(output[index])));
+    async images(k0s: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages> {
+        const values = { K0S: k0s, FILES: this.joined(bundles) };
+        const output = linesOf(await this.run("list-images", values, "listing images", "failed", deadline));
+        const rows = output.slice(bundles.length);
+        const sources = rows.map(importTimes);
+        return {
+            names: rows.map((row) => row.replace(/\s.*/, "")),
+            imported: bundles.filter((path, index) =>
+                sources.some((times) => times.get(path) === Number(output[index])),
+            ),
+        };
     }
 
     async makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void> {
@@ -147,8 +153,9 @@ function named(names: readonly string[]): string[] {
     return names.filter((name) => !NUMBER.test(name));
 }
 
-/** By path, the modification time that a bundle had when it was imported, in seconds since 1970. */
-function importTimes(label: string): ReadonlyMap<string, number> {
+/** k0s labels an image with the path and modification time of each bundle that it came from. Returns seconds since 1970. */
+function importTimes(row: string): ReadonlyMap<string, number> {
+    const [, label = "{}"] = /io\.k0sproject\.ocibundle-paths=(\{.*?"\})/.exec(row) ?? [];
     try {
         const times = Object.entries(JSON.parse(label) as Record<string, string>);
         return new Map(times.map(([path, time]) => [path, Math.floor(Date.parse(time) / 1000)]));

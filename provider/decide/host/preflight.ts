@@ -42,6 +42,26 @@ export function preflightProblems(host: HostFacts, preflight: Preflight, role: R
     ];
 }
 
+/** k0s's own minimum. An upgrade unpacks new binaries and images. */
+const UPGRADE_DISK_MIB = 1700;
+
+/**
+ * A join's checks for a running node. Only a nearly full disk refuses: the node has proven that it runs despite the other findings,
+ * and its own data counts against `minDiskMiB`. The cgroup version is a matter of the target release.
+ */
+export function upgradePreflight(
+    host: HostFacts,
+    { preflight, role }: Pick<NodeInputs, "preflight" | "role">,
+    look?: ClockLook,
+): Readonly<Record<"problems" | "warnings", readonly string[]>> {
+    const { minDiskMiB } = preflight;
+    const needed = minDiskMiB === false ? false : Math.min(minDiskMiB, UPGRADE_DISK_MIB);
+    return {
+        problems: tooSmall("free disk", host.diskFreeMiB, needed, " MiB"),
+        warnings: preflightProblems(host, { ...preflight, cgroupV2: false }, role, look),
+    };
+}
+
 /** The checks that apply to the k0s being installed: versions before 1.35 also run on cgroup v1. */
 export function preflightFor(
     { preflight, k0s }: Pick<NodeInputs, "preflight" | "k0s">,

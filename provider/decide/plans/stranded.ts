@@ -74,19 +74,43 @@ export function usesGoneController({ role, host, cluster, apiAccess = "controlle
     return !known.map(normalAddress).includes(server);
 }
 
+/** The addresses at which these members' API servers may listen. A ControlNode has its controller's `spec.api.address`. */
+export function controllerAddresses({ members, controlNodes, nodes, helper }: ClusterFacts, among = members): string[] {
+    return among.flatMap(({ id, name, peerHosts }) => [
+        ...peerHosts,
+        ...(id === helper.memberId ? helper.addresses : []),
+        ...[...controlNodes, ...nodes]
+            .filter((object) => object.name === name || shareAddress(object.addresses, peerHosts))
+            .flatMap(({ addresses }) => addresses),
+    ]);
+}
+
+/** The node-local load balancer of a worker that is a minor version behind never learns of new controllers. */
+function frozenDependence(name: string, cluster: ClusterFacts, leaving: readonly string[]): string[] {
+    const servers = cluster.frozenServers?.[name] ?? [];
+    const staying = cluster.members.filter(
+        ({ health, peerHosts }) => health !== "unhealthy" && !shareAddress(peerHosts, leaving),
+    );
+    if (!shareAddress(servers, leaving) || shareAddress(servers, controllerAddresses(cluster, staying))) return [];
+    return [
+        `worker ${name} runs an older minor version, so its node-local load balancer still has only ${servers.join(", ")}; ` +
+            "upgrade or replace the worker first",
+    ];
+}
+
 function dependence(
     { name, annotations }: NodeObject,
-    { helper, resolved = {}, workerServers = {} }: ClusterFacts,
+    cluster: ClusterFacts,
     { leaving, own }: { readonly leaving: readonly string[]; readonly own: readonly string[] },
     { apiAccess = "controllers", externalAddress }: ApiAccess,
 ): string[] {
+    const { helper, resolved = {}, workerServers = {} } = cluster;
     const current = workerServers[name];
     const external = externalAddress === undefined ? undefined : normalAddress(externalAddress);
     const server = serverHost(current?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
-    if (server === undefined) {
-        return apiAccess === "controllers" ? [`it is not known which API server worker ${name} uses`] : [];
-    }
-    if (isLoopback(server)) return [];
+    if (server === undefined && apiAccess === "controllers")
+        return [`it is not known which API server worker ${name} uses`];
+    if (server === undefined || isLoopback(server)) return frozenDependence(name, cluster, leaving);
     const through = `worker ${name} reaches the API through ${server}`;
     // The external address may be a floating IP that the controller only holds for now.
     const isLeaving = (address: string): boolean => shareAddress([address], server === external ? own : leaving);

@@ -1,16 +1,17 @@
+import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { type ClockLook, preflightFor, preflightProblems } from "../../decide/host/preflight";
 import { unchanged } from "../../decide/plans/refusal";
 import { RefusedError } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
-import type { HostOperation } from "../operation";
+import type { HostOperation, Machine } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 /** Host-level checks of a host that is about to receive a fresh k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes nothing. */
 export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { inputs } = operation;
-    const { host, look } = await lookAtClock(operation, deadline);
+    const { host, look } = await lookAtClock(operation, operation.cluster.kube, deadline);
     const problems = preflightProblems(
         host,
         preflightFor(inputs, operation.cluster.helperFacts.k0sVersion),
@@ -28,12 +29,13 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ho
 });
 
 /** The look that was decided on may be minutes old: a machine that boots is waited for, the cluster answers at once. */
-async function lookAtClock(
-    { hostFacts, inputs, target, cluster }: HostOperation,
+export async function lookAtClock(
+    { hostFacts, inputs, target }: Machine,
+    kube: Kube,
     deadline: Deadline,
 ): Promise<{ readonly host: HostFacts; readonly look?: ClockLook }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
-    const asked = cluster.kube.now();
+    const asked = kube.now();
     const { clock } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
-    return { host: { ...hostFacts, clock }, look: { asked, answered: cluster.kube.now() } };
+    return { host: { ...hostFacts, clock }, look: { asked, answered: kube.now() } };
 }

@@ -5,10 +5,14 @@ import { DROP_INS } from "../../adapters/k0s/containerd-config";
 import { argumentsIn, unitPath } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
+import type { ClusterConnection } from "../../cluster/helper";
+import { upgradePreflight } from "../../decide/host/preflight";
+import { cgroupV1Problems, needsCgroupV1Profile, profileIn } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";
 import { runsWorker } from "../../decide/state/role";
 import type { HostFacts } from "../../model/host";
+import { isOlder } from "../../model/k0s-version";
 import {
     crossesMinor,
     dropInProblem,
@@ -17,31 +21,49 @@ import {
     upgradePathProblem,
 } from "../../model/upgrade";
 import { readShared } from "../../adapters/local/shared-file";
+import { lookAtClock } from "../checks/preflight";
 import type { Machine } from "../operation";
 import { NOTHING_WRONG } from "../service/plan-reinstall";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { stagedPath } from "./binary";
+import { warnOfOwnContainerdConfig } from "./warnings";
 import { withoutValues } from "../../adapters/k0s/given-values";
 
 const CHECKING = "checking compatibility";
 const VALIDATING = "validating the settings";
 const PEER_TIMEOUT = 10_000;
 
-/** Known host requirements of the target version. They are also checked on `controllers`. */
+/** The first release whose own pre-flight checks reject cgroup v1. */
+const REJECTS_CGROUP_V1 = "v1.35.4+k0s.0";
+
+/** An upgrade, and the cluster in which it happens. */
+export interface ClusterUpgrade extends VersionChange {
+    readonly cluster: ClusterConnection;
+}
+
+/** A join's host checks, and the known requirements of the target version. Those are also checked on `controllers`. */
 export const checkCompatibility = stage(
     CHECKING,
     CHECK_SECONDS,
-    async (operation: Machine, upgrade: VersionChange, controllers: readonly HostView[], deadline: Deadline) => {
+    async (operation: Machine, upgrade: ClusterUpgrade, controllers: readonly HostView[], deadline: Deadline) => {
         const { target, hostFacts } = operation;
         const peers = controllers.filter(({ address }) => address !== target.address);
+        const { host, look } = await lookAtClock(operation, upgrade.cluster.kube, deadline);
+        const preflight = upgradePreflight(host, operation.inputs, look);
         const problems = await Promise.all([
+            Promise.resolve(preflight.problems),
             Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to) ?? []),
             programFileProblems(operation, upgrade),
             hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
             ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
         ]);
-        if (problems.flat().length === 0) return;
+        if (problems.flat().length === 0) {
+            for (const warning of preflight.warnings)
+                operation.log.line(`warning: the host would fail a join's pre-flight checks: ${warning}`, "quiet");
+            await warnOfOwnContainerdConfig(operation, upgrade);
+            return;
+        }
         throw new RefusedError({
             stage: CHECKING,
             host: target.address,
@@ -54,7 +76,7 @@ export const checkCompatibility = stage(
 
 async function peerProblems(
     operation: Machine,
-    upgrade: VersionChange,
+    upgrade: ClusterUpgrade,
     peer: HostView,
     deadline: Deadline,
 ): Promise<string[]> {
@@ -77,18 +99,15 @@ async function peerProblems(
 
 async function hostProblems(
     { inputs }: Machine,
-    { from, to }: VersionChange,
+    upgrade: ClusterUpgrade,
     { host, facts }: { readonly host: Host; readonly facts: HostFacts },
     deadline: Deadline,
 ): Promise<string[]> {
     const { controller, worker } = facts.units;
     const unit = controller !== undefined && runsWorker(controller) ? controller : worker;
     if (unit === undefined) return [];
-    const skipsPreflight = unit.args.some((arg) => /^--ignore-pre-flight-checks(=true)?$/.test(arg));
-    if (crossesMinor(from, to, 35) && facts.cgroupVersion !== 2 && !skipsPreflight) {
-        return [`k0s ${to} requires cgroup v2, which the host does not use`];
-    }
-    if (!movesToContainerd2(from, to)) return [];
+    const cgroups = await cgroupProblems(facts, unit.args, upgrade);
+    if (cgroups.length > 0 || !movesToContainerd2(upgrade.from, upgrade.to)) return cgroups;
     // The upgrade rewrites or removes the files that the program manages.
     const managed = { ...markerOf(facts)?.files, ...inputs.files };
     const paths = (await host.material.list(DROP_INS, deadline)).filter(
@@ -98,6 +117,19 @@ async function hostProblems(
         async (path) => dropInProblem(path, (await host.readFile(path, deadline))?.toString("utf8") ?? "") ?? [],
     );
     return (await Promise.all(problems)).flat();
+}
+
+async function cgroupProblems(host: HostFacts, flags: readonly string[], upgrade: ClusterUpgrade): Promise<string[]> {
+    const { from, to, cluster } = upgrade;
+    const skipsPreflight = flags.some((flag) => /^--ignore-pre-flight-checks(=true)?$/.test(flag));
+    const startsRejecting =
+        crossesMinor(from, to, 35) || (isOlder(from, REJECTS_CGROUP_V1) && !isOlder(to, REJECTS_CGROUP_V1));
+    if (startsRejecting && host.cgroupVersion !== 2 && !skipsPreflight)
+        return [`k0s ${to} requires cgroup v2, which the host does not use`];
+    if (!crossesMinor(from, to, 35) || !needsCgroupV1Profile(host, flags, to)) return [];
+    // The controllers publish the same profile values for whichever version they run.
+    const profile = profileIn(flags);
+    return cgroupV1Problems(await cluster.kube.mke.workerConfig(profile, cluster.helperFacts.k0sVersion), profile, to);
 }
 
 async function programFileProblems({ inputs }: Machine, { from, to }: VersionChange): Promise<string[]> {

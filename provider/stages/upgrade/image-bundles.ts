@@ -3,8 +3,8 @@ import { counted } from "../../basics/text";
 import { markerOf } from "../../decide/state/identity";
 import { flagValue } from "../../model/flags";
 import { bundlesOf } from "../../model/image-bundles";
-import { type Installation, type Machine, newProgress } from "../operation";
-import { nothingToDo, stage } from "../stage";
+import { type Installation, type Machine, newProgress, runsWorkloads } from "../operation";
+import { milestone, nothingToDo } from "../stage";
 
 const IMPORTING = "waiting for the image import";
 
@@ -27,20 +27,27 @@ export function bundleReceiver(machine: Machine): Installation | undefined {
     };
 }
 
+/** The k0s binary, if it is running its own containerd. A stopped k0s imports its bundles when it starts. */
+export function containerdBinary({ inputs, kind, hostFacts: { units, status } }: Machine): string | undefined {
+    const [binary, ...flags] = units[kind]?.args ?? [];
+    const isOwn = runsWorkloads({ inputs }) && flagValue(flags, "--cri-socket") === undefined;
+    return isOwn && status.state === "answers" ? binary : undefined;
+}
+
 /** k0s only logs a bundle that it cannot import, so containerd's image labels are the evidence. */
-export const waitForImport = stage(
+export const waitForImport = milestone(
     IMPORTING,
     ({ timeouts }) => timeouts.ready,
-    async ({ target, inputs, kind, hostFacts: { units, status } }: Machine, deadline: Deadline) => {
-        const [binary, ...flags] = units[kind]?.args ?? [];
-        if (binary === undefined || status.state !== "answers") return nothingToDo("k0s imports when it starts");
-        if (flagValue(flags, "--cri-socket") !== undefined) return nothingToDo("k0s does not run containerd");
+    async (machine: Machine, deadline: Deadline) => {
+        const { target, inputs } = machine;
+        const binary = containerdBinary(machine);
+        if (binary === undefined) return nothingToDo("k0s is not running containerd");
         const bundles = Object.keys(bundlesOf(inputs));
         return waitFor({
             ...{ stage: IMPORTING, host: target.address, deadline, interval: 1000 },
             advice: "Search k0s's log on the host for `OCI bundle`. Each file in the images directory must be an image archive; `touch` one to import it again.",
             look: async () => {
-                const imported = await target.material.importedBundles(binary, bundles, deadline);
+                const { imported } = await target.material.images(binary, bundles, deadline);
                 const missing = bundles.filter((path) => !imported.includes(path));
                 return missing.length === 0
                     ? { done: counted(bundles.length, "bundle") }

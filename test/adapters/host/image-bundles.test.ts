@@ -22,7 +22,10 @@ chmod +x /run/fake/k0s`;
             Buffer.from(inNamespace(name, values, setup, ":").said),
         );
         const paths = ["/run/replaced.tar", "/run/a b.tar", "/run/new.tar"];
-        assert.deepEqual(await material.importedBundles("/run/fake/k0s", paths, Deadline.after(1000)), [paths[1]]);
+        assert.deepEqual(await material.images("/run/fake/k0s", paths, Deadline.after(1000)), {
+            names: ["quay.io/k0sproject/pause:3.10"],
+            imported: [paths[1]],
+        });
     });
 
     it("uploads into the directory for partial files, and removes what a killed upload left there", () => {

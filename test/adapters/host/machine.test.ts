@@ -166,7 +166,7 @@ describe("the guard of an operation", () => {
             "journal",
             "describe-files",
             "list-files",
-            "imported-bundles",
+            "list-images",
             "unknown-names",
             "selinux-rules",
             "find-units",

@@ -116,3 +116,31 @@ describe("an external address that is the leaving controller's own", () => {
         assert.ok(removed(leaving({ host: holder, cluster: marked("https://10.0.0.100:6443"), ...access })));
     });
 });
+
+describe("a worker whose node-local load balancer is no longer updated", () => {
+    const stranded = (servers: string[], change: Partial<ClusterFacts> = {}): string[] =>
+        strandedWorkers(marked("https://[::1]:7443", { frozenServers: { w1: servers }, ...change }), LEAVING);
+
+    it("is stranded by the removal of the last controller that it knows", () => {
+        assert.match(stranded(["10.0.0.3", "10.0.0.99"]).join(), /w1 runs an older minor version.*10\.0\.0\.3/);
+        assert.deepEqual(stranded(["10.0.0.3", "10.0.0.2"]), []);
+    });
+
+    it("cannot rely on an unhealthy controller", () => {
+        const members = cluster().members.map((one) =>
+            one.name === "c2" ? { ...one, health: "unhealthy" as const } : one,
+        );
+        assert.equal(stranded(["10.0.0.3", "10.0.0.2"], { members }).length, 1);
+    });
+
+    it("may know a controller by an API address that is not its etcd address", () => {
+        const controlNodes = cluster().controlNodes.map((one) =>
+            one.name === "c2" ? { ...one, addresses: ["10.9.0.2"] } : one,
+        );
+        assert.deepEqual(stranded(["10.0.0.3", "10.9.0.2"], { controlNodes }), []);
+    });
+
+    it("does not block the removal of a controller that it never knew", () => {
+        assert.deepEqual(stranded(["10.0.0.99"]), []);
+    });
+});

@@ -42,7 +42,7 @@ export function fakeMaterial(
             [...files.keys()].filter(
                 (path) => path.startsWith(`${directory}/`) && path.slice(directory.length + 1).split("/").length <= 2,
             ),
-        importedBundles: async (_k0s, paths) => paths.filter((path) => files.has(path)),
+        images: async (_k0s, paths) => ({ names: [], imported: paths.filter((path) => files.has(path)) }),
         makeDirectories: async (wanted) =>
             wanted.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
         own: async (paths) =>
@@ -70,7 +70,7 @@ export function fakeMaterial(
     return recorded(`${name} material`, calls, own, answers, {
         describe: (paths) => paths.join(" "),
         list: (directory) => directory,
-        importedBundles: (_k0s, paths) => paths.join(" "),
+        images: (_k0s, paths) => paths.join(" "),
         makeDirectories: (wanted) => wanted.map(({ path, mode }) => `${path} ${mode.toString(8)}`).join(" "),
         own: (paths) =>
             paths.map(({ path, mode, user, group }) => `${path} ${mode.toString(8)} ${user}:${group}`).join(" "),

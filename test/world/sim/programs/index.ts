@@ -36,7 +36,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "clean-up": k0s.cleanUp,
     "describe-files": material.describeFiles,
     "list-files": material.listFiles,
-    "imported-bundles": material.importedBundles,
+    "list-images": material.listImages,
     "make-directories": material.makeDirectories,
     "own-files": material.ownFiles,
     "unknown-names": material.unknownNames,

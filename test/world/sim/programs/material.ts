@@ -6,6 +6,7 @@ import { type Program, ProgramFailure } from "./program";
 
 /** Nothing else is owned by anybody else on a fresh machine. */
 const ROOT = { user: "root", group: "root" };
+const IMAGES = "/var/lib/k0s/images";
 
 export const describeFiles: Program = (host, values) =>
     values
@@ -29,13 +30,17 @@ export const listFiles: Program = ({ files }, values) => {
 /** The content of a bundle that k0s cannot import. It imports any other at once. */
 export const CORRUPT_BUNDLE = "not an image archive";
 
-export const importedBundles: Program = ({ files }, values) => {
-    const paths = values.lines("FILES");
+/** A simulated bundle holds one image, whose name is the file's content. */
+export const listImages: Program = ({ files }, values) => {
+    const bundles = values.lines("FILES");
     const modified = (path: string): number => Number(files.written(path).split(" ")[1]);
-    const labels = paths
+    const rows = [...new Set([...bundles, ...files.list(IMAGES).map((name) => `${IMAGES}/${name}`)])]
         .filter((path) => files.isFile(path) && files.text(path) !== CORRUPT_BUNDLE)
-        .map((path) => JSON.stringify({ [path]: new Date(modified(path) * 1000) }));
-    return [...paths.map(modified), ...labels, ""].join("\n");
+        .map((path) => {
+            const sources = JSON.stringify({ [path]: new Date(modified(path) * 1000) });
+            return `${files.text(path)} io.k0sproject.ocibundle-paths=${sources}`;
+        });
+    return [...bundles.map(modified), ...rows, ""].join("\n");
 };
 
 export const makeDirectories: Program = ({ files }, values) => {

@@ -1,0 +1,30 @@
+/** Images that an upgrade leaves behind. These only warn: the user may supply or pin images on purpose. */
+import { isSameKubernetes, minorsBehind } from "../../model/k0s-version";
+import type { ImageSettings } from "../../model/images";
+import type { VersionChange } from "../plans/plan-upgrade";
+
+/** k0s does not update an image whose version is set in `spec.images`. That matters from one minor version to the next. */
+export function pinnedImagesWarning({ pinned }: ImageSettings, { from, to }: VersionChange): string | undefined {
+    const stale = Object.entries(pinned).filter(([name, version]) =>
+        name === "kubeproxy" ? minorsBehind(version, to) !== 0 : minorsBehind(from, to) > 0,
+    );
+    if (stale.length === 0) return undefined;
+    return (
+        `\`spec.images\` pins ${stale.map((pin) => pin.join(" ")).join(", ")}, which the upgrade does not change. ` +
+        `Compare with \`k0s airgap list-images\` of ${to}, or remove the versions to follow k0s's defaults.`
+    );
+}
+
+/** kube-proxy is tagged with the Kubernetes version, so its image shows whether a node has the new release's bundle. */
+export function expectsKubeProxyImage({ neverPulls, pinned, runsKubeProxy }: ImageSettings): boolean {
+    return neverPulls && runsKubeProxy && !("kubeproxy" in pinned);
+}
+
+export function missingImagesWarning(images: readonly string[], to: string): string | undefined {
+    const tags = images.flatMap((image) => /\/kube-proxy:(v[^@]+)/.exec(image)?.[1] ?? []);
+    if (tags.some((tag) => isSameKubernetes(tag, to))) return undefined;
+    return (
+        `the cluster pulls no images (default_pull_policy: Never), and this node has no kube-proxy image for k0s ${to}. ` +
+        "Its upgraded system pods will not start: add that release's airgap bundle to `files`."
+    );
+}

@@ -1,0 +1,29 @@
+/** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
+import { flagValue } from "../../model/flags";
+import type { HostFacts } from "../../model/host";
+import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
+import { DEFAULT_PROFILE, type WorkerConfig } from "../../model/worker-config";
+
+export function profileIn(flags: readonly string[]): string {
+    return flagValue(flags, "--profile") ?? DEFAULT_PROFILE;
+}
+
+/** From 1.35, the kubelet exits on cgroup v1 unless it is configured otherwise. Its own flag or drop-in directory may do that. */
+export function needsCgroupV1Profile(host: HostFacts, flags: readonly string[], version: string): boolean {
+    const isOverridden = flags.some((flag) => /--fail-cgroupv1=false|--config-dir\b/.test(flag));
+    return host.cgroupVersion === 1 && !isBeforeMinor(version, 35) && !isOverridden;
+}
+
+/** A ConfigMap that is not published yet proves nothing. */
+export function cgroupV1Problems(config: WorkerConfig | undefined, profile: string, version: string): string[] {
+    if (config === undefined || config.allowsCgroupV1) return [];
+    return [
+        `the kubelet of k0s ${version} does not start on cgroup v1, which the host uses: boot it with cgroup v2, or first set ` +
+            `\`failCgroupV1: false\` in the values of worker profile "${profile}" (\`spec.workerProfiles\` in the controllers' \`k0sConfig\`)`,
+    ];
+}
+
+/** k0s supports one minor version between workers and controllers (k0sproject/k0s#8195), although Kubernetes allows three. */
+export function exceedsSupportedSkew(worker: string, controllers: string): boolean {
+    return minorsBehind(worker, controllers) > 1;
+}

@@ -1,0 +1,97 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { apiAccessOf } from "../../adapters/k0s/api-address";
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import {
+    cgroupV1Problems,
+    exceedsSupportedSkew,
+    needsCgroupV1Profile,
+    profileIn,
+} from "../../decide/host/worker-config";
+import { withMkeDefaults } from "../../decide/mke/node-defaults";
+import { unchanged } from "../../decide/plans/refusal";
+import { controllerAddresses } from "../../decide/plans/stranded";
+import { shareAddress } from "../../model/addresses";
+import { namesIn } from "../../model/flags";
+import { minorsBehind } from "../../model/k0s-version";
+import { DEFAULT_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
+import { readMkeDefaults } from "../mke/node-defaults";
+import { type HostOperation, runsWorkloads } from "../operation";
+import { onlyWhere, stage } from "../stage";
+import { CHECK_SECONDS } from "../timing";
+
+const CHECKING = "checking the worker profile";
+
+/** k0s publishes a new profile shortly after the controllers have restarted with it. */
+const PUBLISH_MS = 10_000;
+
+const versionOf = ({ inputs, clusterFacts }: HostOperation): string =>
+    inputs.k0s.version ?? clusterFacts.helper.k0sVersion;
+
+const isBehind = (operation: HostOperation): boolean =>
+    minorsBehind(versionOf(operation), operation.clusterFacts.helper.k0sVersion) > 0;
+
+/** The default profile of the controllers' own version always exists. */
+function mayLackProfile(operation: HostOperation): boolean {
+    const { inputs, hostFacts } = operation;
+    const isSpecial = namesIn(inputs.installFlags).includes("--profile") || hostFacts.cgroupVersion === 1;
+    return runsWorkloads(operation) && (isSpecial || isBehind(operation));
+}
+
+/** Refuses a join whose kubelet would never start with the cluster's worker ConfigMap for its profile and minor version. */
+export const checkWorkerProfile = onlyWhere(
+    mayLackProfile,
+    stage(CHECKING, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+        const { inputs, log, clusterFacts } = operation;
+        const problems = await profileProblems(operation, deadline);
+        if (problems.length > 0) {
+            const advice = unchanged(operation.begunBefore);
+            throw new RefusedError({ stage: CHECKING, host: inputs.host, what: problems.join("; "), advice });
+        }
+        const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];
+        if (!exceedsSupportedSkew(version, controllers)) return;
+        const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllers}`;
+        log.line(`warning: ${skew}, which k0s does not support`, "quiet");
+    }),
+);
+
+async function profileProblems(operation: HostOperation, deadline: Deadline): Promise<string[]> {
+    const { cluster, clusterFacts, hostFacts, inputs } = operation;
+    const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];
+    // A new cluster may not have published any profile yet.
+    if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllers)) === undefined) return [];
+    const { installFlags } = withMkeDefaults(inputs, await readMkeDefaults(operation));
+    const profile = profileIn(installFlags);
+    const name = `ConfigMap kube-system/${workerConfigName(profile, version)}`;
+    const useCurrent = `set \`k0s.version\` to ${controllers}`;
+    const config = await published(operation, profile, deadline.within(PUBLISH_MS));
+    if (config === undefined) {
+        const fix = isBehind(operation)
+            ? `only controllers of the same minor version create it, so ${useCurrent}`
+            : "correct `--profile`, or add the profile to `spec.workerProfiles` in the controllers' `k0sConfig`";
+        return [`k0s ${version} cannot start without ${name}, which does not exist: ${fix}`];
+    }
+    const isCutOff =
+        isBehind(operation) &&
+        apiAccessOf(cluster.config) === "node-local" &&
+        !shareAddress(config.apiServers, controllerAddresses(clusterFacts));
+    return [
+        ...(isCutOff
+            ? [
+                  `${name} is no longer updated, and lists no current controller for the node-local load balancer: ${useCurrent}`,
+              ]
+            : []),
+        ...(needsCgroupV1Profile(hostFacts, installFlags, version) ? cgroupV1Problems(config, profile, version) : []),
+    ];
+}
+
+async function published(
+    operation: HostOperation,
+    profile: string,
+    deadline: Deadline,
+): Promise<WorkerConfig | undefined> {
+    const read = (): Promise<WorkerConfig | undefined> =>
+        operation.cluster.kube.mke.workerConfig(profile, versionOf(operation));
+    while (!isBehind(operation) && !deadline.expired && (await read()) === undefined) await sleep(1000);
+    return read();
+}

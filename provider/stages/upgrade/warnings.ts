@@ -1,0 +1,76 @@
+/** What may go wrong after an upgrade without proving that it will. */
+import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
+import { imageSettingsOf } from "../../adapters/k0s/images";
+import { MkeError, reasonOf } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import type { ClusterConnection } from "../../cluster/helper";
+import { expectsKubeProxyImage, missingImagesWarning, pinnedImagesWarning } from "../../decide/host/upgrade-images";
+import { exceedsSupportedSkew } from "../../decide/host/worker-config";
+import type { VersionChange } from "../../decide/plans/plan-upgrade";
+import { valuesOf } from "../../model/flags";
+import type { ImageSettings } from "../../model/images";
+import { isOlder, minorsBehind } from "../../model/k0s-version";
+import type { HostOperation, Machine } from "../operation";
+import { commandDeadline } from "../timing";
+import { containerdBinary } from "./image-bundles";
+
+/** Called for the first controller only. */
+export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {
+    warn(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
+    const behind = operation.clusterFacts.nodes
+        .filter(({ kubeletVersion = "" }) => exceedsSupportedSkew(kubeletVersion, change.to))
+        .map(({ name }) => name);
+    if (behind.length === 0) return;
+    const skew = `${shortList(behind)} will be more than one minor version behind the controllers`;
+    warn(operation, `${skew}, which k0s does not support; upgrade or replace them`);
+}
+
+/** Called once the nodes have imported their bundles. */
+export async function warnOfMissingImages(
+    cluster: ClusterConnection,
+    machines: readonly Machine[],
+    to: string,
+): Promise<void> {
+    if (!expectsKubeProxyImage(await readImageSettings(cluster))) return;
+    // kube-proxy follows the controllers, also on a worker that stays behind them.
+    const { k0sVersion } = cluster.helperFacts;
+    const version = isOlder(to, k0sVersion) ? k0sVersion : to;
+    await Promise.all(machines.map(async (machine) => warn(machine, await imagesWarning(machine, version))));
+}
+
+async function imagesWarning(machine: Machine, to: string): Promise<string | undefined> {
+    const binary = containerdBinary(machine);
+    if (binary === undefined) return undefined;
+    try {
+        const { names } = await machine.target.material.images(binary, [], commandDeadline());
+        return missingImagesWarning(names, to);
+    } catch (error) {
+        if (!(error instanceof MkeError)) throw error;
+        return `could not check the node's images: ${reasonOf(error)}`;
+    }
+}
+
+/** k0s writes the sandbox image only into a containerd.toml that it manages. */
+export async function warnOfOwnContainerdConfig(machine: Machine, { from, to }: VersionChange): Promise<void> {
+    if (minorsBehind(from, to) === 0 || containerdBinary(machine) === undefined) return;
+    const content = await machine.target.readFile(CONTAINERD_CONFIG, commandDeadline());
+    if (content === undefined || isManagedByK0s(content.toString("utf8"))) return;
+    warn(
+        machine,
+        `k0s does not manage ${CONTAINERD_CONFIG}, so the upgrade does not update it. Check that it suits the containerd of ` +
+            `k0s ${to}, and that the node can still get the pause image that containerd then uses.`,
+    );
+}
+
+async function readImageSettings({
+    config,
+    helperFacts: { args = [] },
+    kube,
+}: ClusterConnection): Promise<ImageSettings> {
+    const isDynamic = valuesOf(args, "--enable-dynamic-config").at(-1) === "true";
+    return imageSettingsOf((isDynamic ? await kube.dynamicConfig() : undefined) ?? config, args);
+}
+
+function warn({ log }: Machine, text: string | undefined): void {
+    if (text !== undefined) log.line(`warning: ${text}`, "quiet");
+}
