@@ -100,7 +100,7 @@ export interface NodeArgs {
     taints?: Input<readonly Input<string>[]>;
     /** Taints that are set when the Node registers and never restored, such as Cilium's `node.cilium.io/agent-not-ready=true:NoExecute`. Must not overlap `taints`. A change has no effect on an installed node. Default: none. */
     startupTaints?: Input<readonly Input<string>[]>;
-    /** What a join waits for. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
+    /** What a join or restart waits for: `ready` includes the balancer, kube-proxy and CNI pods that k0s runs on the node. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
     waitFor?: Input<"ready" | "registered">;
     /** How the node is drained before removal. A change applies to later operations. */
     drain?: Input<DrainArgs>;
