@@ -3,7 +3,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { after, before } from "mocha";
-import { type FileArgs, type K0sConfig, MkeControlPlane, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import {
+    type FileArgs,
+    type K0sConfig,
+    MkeControlPlane,
+    type MkeControlPlaneArgs,
+    MkeWorkerPool,
+    type MkeWorkerPoolArgs,
+} from "pulumi-mke";
 import { parseDocument } from "yaml";
 import type { K0sBinary } from "./from-blank";
 import { describeOnOwnLab, type Lab } from "./lab";
@@ -22,7 +29,8 @@ export interface DefaultCluster {
     readonly controllers: readonly [Machine, ...Machine[]];
     readonly workers: readonly Machine[];
     readonly release: Release;
-    /** Overrides inputs of the worker pool. */
+    /** These override the inputs of the components. */
+    readonly controlPlane?: Pick<MkeControlPlaneArgs, "backup">;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
 
@@ -61,7 +69,7 @@ export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<R
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
 }
 
-export function defaultProgram({ controllers, workers, release, pool }: DefaultCluster): PulumiFn {
+export function defaultProgram({ controllers, workers, release, ...overrides }: DefaultCluster): PulumiFn {
     return async () => {
         const shared = {
             ...release,
@@ -75,6 +83,7 @@ export function defaultProgram({ controllers, workers, release, pool }: DefaultC
             bootstrap: true,
             k0sConfig: await defaultConfig(),
             installFlags: [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"],
+            ...overrides.controlPlane,
         });
         const { drift } = new MkeWorkerPool("pool", {
             ...shared,
@@ -82,7 +91,7 @@ export function defaultProgram({ controllers, workers, release, pool }: DefaultC
             hosts: Object.fromEntries(workers.map(({ name, address }) => [name, address])),
             installFlags: WORKER_FLAGS,
             maxUnavailable: 1,
-            ...pool,
+            ...overrides.pool,
         });
         return { drift: [controlPlane.drift, drift] };
     };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, hostState } from "./checks";
+import { assertCluster, eventually } from "./checks";
 import {
     addMachine,
     type DefaultCluster,
@@ -10,66 +10,80 @@ import {
     timed,
 } from "./default-cluster";
 import { binaryIn } from "./from-blank";
-import { readySince } from "./inspect";
-import { c1, type Machine, machineAt, on, w1, WORKER_FLAGS } from "./machines";
+import { readyNodes } from "./inspect";
+import { c1, type Machine, machineAt, on, w1 } from "./machines";
 
 const w2 = machineAt("w2", 22);
-const w3 = machineAt("w3", 23);
 const LIMIT_SECONDS = 60;
-const MISSING_IMAGE = /error: .*(ErrImageNeverPull.*traefik|traefik.*is not present)/;
+const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
+
+/** Changes with a restart of k0s and with a cordon. */
+async function stateOf(worker: Machine): Promise<string[]> {
+    return [
+        await on(worker, "systemctl show -p ActiveState -p InvocationID k0sworker"),
+        await on(c1, `k0s kubectl get node ${worker.name} -o jsonpath='{.spec.unschedulable}'`),
+    ];
+}
 
 describeOnDefaultCluster("a failure on a default cluster names its cause", [c1], (lab) => {
     const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
     let cluster: DefaultCluster;
 
-    async function up(step: string): Promise<void> {
+    async function up(step: string, change: Partial<DefaultCluster>): Promise<void> {
+        cluster = { ...cluster, ...change };
         await timed(step, () => lab().engine.up(defaultProgram(cluster)));
         await assertCluster(cluster);
     }
 
-    /** Asserts that `up` fails in time with this cause, and leaves these workers as they are. */
-    async function assertFails(change: Partial<DefaultCluster>, cause: RegExp, untouched: Machine[]): Promise<void> {
-        const stateOf = async (worker: Machine): Promise<string[]> => [
-            await hostState(worker),
-            await readySince(c1, worker.name),
-        ];
-        const before = await Promise.all(untouched.map(stateOf));
+    /** Asserts that `up` fails in time with this cause. Returns the workers that it left untouched and Ready. */
+    async function untouchedBy(change: Partial<DefaultCluster>, cause: RegExp): Promise<Machine[]> {
+        const { workers } = cluster;
+        const states = async (): Promise<string[]> => (await Promise.all(workers.map(stateOf))).map(String);
+        const before = await states();
         const namesCause = (error: unknown): boolean => cause.test(String(error).replace(/\s+/g, " "));
         const program = defaultProgram({ ...cluster, ...change });
         const seconds = await timed("the failing run", () => assert.rejects(lab().engine.up(program), namesCause));
-        assert.deepEqual(await Promise.all(untouched.map(stateOf)), before);
+        const after = await states();
+        const untouched = workers.filter((_, index) => after[index] === before[index]);
+        for (const { name } of untouched)
+            await eventually(30, async () => assert.ok((await readyNodes(c1)).includes(name), `${name} is NotReady`));
         assert.ok(seconds < LIMIT_SECONDS, `the run failed after ${seconds.toFixed(0)} s`);
+        return untouched;
     }
 
-    it("bootstraps a controller and two workers", async () => {
-        cluster = { controllers: [c1], workers: [w1, w2], release: await releaseOf(k0s) };
-        await addMachine(w2);
-        await up("the bootstrap");
+    it("bootstraps a controller and a worker", async () => {
+        const controlPlane = { backup: { skip: true } };
+        await up("the bootstrap", { controllers: [c1], workers: [w1], release: await releaseOf(k0s), controlPlane });
     });
 
     it("fails the join of a worker whose bundle lacks the balancer's image", async () => {
-        await addMachine(w3);
+        await addMachine(w2);
         const { files } = await releaseOf(k0s, "traefik");
-        const hosts = { w1: w1.address, w2: w2.address, w3: { host: w3.address, files } };
-        await assertFails({ pool: { hosts } }, MISSING_IMAGE, [w1, w2]);
+        const hosts = { w1: w1.address, w2: { host: w2.address, files } };
+        assert.deepEqual(await untouchedBy({ pool: { hosts } }, MISSING_BALANCER), [w1]);
     });
 
-    it("joins that worker once the bundle is complete", async () => {
-        cluster = { ...cluster, workers: [w1, w2, w3] };
-        await up("the repeated join");
+    it("joins that worker once its bundle is complete", () => up("the repeated join", { workers: [w1, w2] }));
+
+    it("refuses an upgrade before any restart if a worker's host name has changed", async function () {
+        const release = { ...cluster.release, k0s: binaryIn("K0S_UPGRADE_BINARY") ?? this.skip() };
+        await on(w2, "hostname other");
+        const cause = /error: .*renamed to other, but its Node is w2/;
+        assert.deepEqual(await untouchedBy({ release }, cause), [w1, w2]);
+        assert.ok((await on(c1, "k0s status")).includes(k0s.version));
+        await on(w2, "hostname w2");
     });
 
-    const pool = { installFlags: [...WORKER_FLAGS, "--kubelet-extra-args=--max-pods=100"] };
-
-    it("refuses to restart a worker whose host name has changed", async () => {
-        await on(w1, "hostname renamed");
-        await assertFails({ pool }, /error: .*\brenamed\b/, [w1, w2, w3]);
+    it("stops an upgrade at the first worker that lacks the new balancer's image", async function () {
+        const release = await releaseOf(binaryIn("K0S_UPGRADE_BINARY") ?? this.skip());
+        const old = cluster.release;
+        await up("the controller's upgrade", { release, pool: old });
+        assert.equal((await untouchedBy({ pool: { files: old.files } }, MISSING_BALANCER)).length, 1);
     });
 
-    it("restarts all workers once the host name is restored", async () => {
-        await on(w1, `hostname ${w1.name}`);
-        cluster = { ...cluster, pool };
-        await up("the rollout");
-        for (const worker of cluster.workers) assert.match(await on(worker, "pgrep -a kubelet"), /--max-pods=100/);
+    it("completes that upgrade once the workers get the new bundle", async function () {
+        const { version } = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        await up("the repeated upgrade", { pool: {} });
+        for (const worker of cluster.workers) assert.ok((await on(worker, "k0s status")).includes(version));
     });
 });
