@@ -134,6 +134,12 @@ export interface NodeArgs {
      * value replaces the node, which drains and resets the host. Default: none.
      */
     triggers?: Input<readonly unknown[]>;
+    /**
+     * Arbitrary values, such as a date. Setting or changing them restarts k0s without a drain, which renews a controller's certificates.
+     * Controllers restart one at a time, and workers within `maxUnavailable` (default 1). With one or two controllers, the API is down
+     * during each restart. Removing the input restarts nothing. Default: none.
+     */
+    restartTriggers?: Input<readonly unknown[]>;
 }
 
 /** Inputs of a controller. */

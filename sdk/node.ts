@@ -38,6 +38,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly adopt: NodeResult["adopt"];
     declare readonly allowStrandedWorkers: NodeResult["allowStrandedWorkers"];
     declare readonly triggers: NodeResult["triggers"];
+    declare readonly restartTriggers: NodeResult["restartTriggers"];
     declare readonly owner: NodeResult["owner"];
     declare readonly nodeName: NodeResult["nodeName"];
     declare readonly requestedNodeName: NodeResult["requestedNodeName"];

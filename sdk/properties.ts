@@ -41,6 +41,7 @@ const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
     adopt: undefined,
     allowStrandedWorkers: undefined,
     triggers: undefined,
+    restartTriggers: undefined,
     owner: undefined,
     nodeName: undefined,
     requestedNodeName: undefined,

@@ -87,6 +87,8 @@ export interface NodeResult {
     readonly allowStrandedWorkers: Output<boolean>;
     /** The `triggers` input, with defaults applied. */
     readonly triggers: Output<readonly unknown[]>;
+    /** The `restartTriggers` input. */
+    readonly restartTriggers: Output<readonly unknown[] | undefined>;
     /**
      * The owning resource, recorded on the host and the Node as `organisation/project/stack/name`. Parent types
      * precede the name, as in a URN.

@@ -186,6 +186,7 @@ const common: Inputs = {
     onUnreachable: { effect: "store", shape: oneOf("fail", "remove-from-cluster"), fallback: "fail" },
     adopt: { effect: "store", shape: oneOf("unmarked", "required", "never", "takeOver"), fallback: "unmarked" },
     triggers: { effect: "replace", shape: list(anything), fallback: [] },
+    restartTriggers: { effect: "update", shape: list(anything) },
     owner: { effect: "update", shape: text(), required: "is missing; the classes of pulumi-mke set it" },
 };
 

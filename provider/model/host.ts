@@ -1,3 +1,4 @@
+import { bagOf } from "./bag";
 import { memberIdIn } from "./cluster";
 import { hostnameOverride } from "./flags";
 import type { NodeKind } from "./inputs";
@@ -195,6 +196,15 @@ export interface OperationRecord {
     readonly settings?: readonly NodeSettings[];
     /** Of a reinstall: k0s has to start with them. */
     readonly restart?: boolean;
+    /** Of an upgrade, in the marker only. Absent in records of older versions. */
+    readonly origin?: UpgradeOrigin;
+}
+
+/** What a node ran before its upgrade began. */
+export interface UpgradeOrigin {
+    readonly version: string;
+    /** SHA-256, by path, of the executables that k0s had extracted. Absent if one was missing. */
+    readonly executables?: Readonly<Record<string, string>>;
 }
 
 /** Inputs that k0s was given, as far as they may change while the node stays. */
@@ -230,6 +240,7 @@ export function isOperationRecord(value: unknown): value is OperationRecord {
         baseline,
         removing,
         settings = [],
+        origin,
     } = (value ?? {}) as Partial<Record<keyof OperationRecord, unknown>>;
     const isMemberId = (one: unknown): boolean => memberIdIn(one) !== undefined;
     return (
@@ -239,8 +250,14 @@ export function isOperationRecord(value: unknown): value is OperationRecord {
         baseline.every(isMemberId) &&
         (removing === undefined || isMemberId(removing)) &&
         Array.isArray(settings) &&
-        settings.every(isSettings)
+        settings.every(isSettings) &&
+        (origin === undefined || isUpgradeOrigin(origin))
     );
+}
+
+function isUpgradeOrigin(value: unknown): value is UpgradeOrigin {
+    const { version, executables } = bagOf(value);
+    return typeof version === "string" && (executables === undefined || Object.keys(bagOf(executables)).length > 0);
 }
 
 function isSettings(value: unknown): value is NodeSettings {

@@ -242,6 +242,7 @@ export interface NodeInputs {
     readonly adopt: Adoption;
     readonly allowStrandedWorkers: boolean;
     readonly triggers: readonly unknown[];
+    readonly restartTriggers?: readonly unknown[];
     /** From the class, see `owner.ts`; never a reason to replace. */
     readonly owner: string;
 }

@@ -2,11 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import { defined } from "../basics/defined";
 import { differingFiles } from "../decide/host/file-drift";
 import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../decide/host/flag-drift";
+import { unitAfter } from "../decide/host/unit-flags";
 import { markerOf } from "../decide/state/identity";
-import type { KnownSettings, HostFacts } from "../model/host";
+import type { KnownSettings, HostFacts, OperationRecord } from "../model/host";
 import { type NodeInputs, kindOf } from "../model/inputs";
 import { settingsOf } from "../stages/service/plan-reinstall";
-import { changedInputs } from "../state/diff";
+import { changedInputs, requestsRestart } from "../state/diff";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import type { Changes } from "../pipelines/update-node";
 
@@ -15,14 +16,33 @@ export function changesOf(inputs: NodeInputs, host: HostFacts, olds: NodeOutputs
     const previous = olds === undefined ? inputs : inputsOf(olds);
     const hasNewFiles = olds !== undefined && changedInputs({ ...olds }, { ...inputs }).includes("files");
     const hasNode = inputs.role !== "controller";
+    const left = markerOf(host)?.operation;
     return {
         previous,
         // An adopted node gets the program's files only once they change.
         files: hasNewFiles || differingFiles(markerOf(host), host.files, inputs.files).length > 0,
         settings: settingsToReplace(inputs, host, olds && settingsBefore(inputs, olds)),
+        restart: requestsRestart(previous, inputs) || isPlainRestart(left),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
     };
+}
+
+function isPlainRestart(record: OperationRecord | undefined): boolean {
+    return record?.kind === "reinstall" && record.settings?.length === 0;
+}
+
+/** Whether the changes restart k0s, as far as the probe shows. Only the files on the host can prove that they do not. */
+export function expectsRestart(inputs: NodeInputs, host: HostFacts, { settings, restart }: Changes): boolean {
+    if (restart || settings === undefined) return restart;
+    const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
+    const wanted = settingsOf(inputs);
+    return (
+        markerOf(host)?.operation?.restart === true ||
+        unitAfter(args, [settings], wanted).needsRestart ||
+        (wanted.environment !== settings.environment && wanted.environment !== host.environment) ||
+        !isDeepStrictEqual(wanted.k0sConfig, settings.k0sConfig)
+    );
 }
 
 /** Defined if the program changed a k0s setting, a flag was removed from the service, or such a change was interrupted. */
@@ -33,7 +53,8 @@ function settingsToReplace(
 ): KnownSettings | undefined {
     const marker = markerOf(host);
     const args = host.units[kindOf(inputs.role)]?.args;
-    const left = marker?.operation?.kind === "reinstall" ? marker.operation : undefined;
+    const left =
+        marker?.operation?.kind === "reinstall" && !isPlainRestart(marker.operation) ? marker.operation : undefined;
     // One that was to be given back when that was killed is missing still, and nothing else tells.
     const missing = (left === undefined ? lostFlags : missingFlags)(marker, args, inputs.installFlags);
     const isBare = missesEnvironment(marker, host.environment, inputs.environment);

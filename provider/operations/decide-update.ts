@@ -1,6 +1,8 @@
 import { defined } from "../basics/defined";
 import { LOOK_AGAIN_FOR_LIFE } from "../decide/state/alive";
 import type { RemovePlan } from "../decide/plans/plan";
+import { planRollback } from "../decide/plans/plan-rollback";
+import { refuseRenamingRestart } from "../decide/state/renamed";
 import { isRefusal, refuse, type Refusal, unchanged } from "../decide/plans/refusal";
 import type { Repair } from "../decide/plans/repair";
 import { firstLine } from "../basics/text";
@@ -63,8 +65,17 @@ function planUpdate(
             }
             return { kind: "rebuild", removal, drift, ...patience };
         }
-        default:
-            return { kind: "repair", repair, changes: changesOf(session.inputs, host, olds), host, drift, ...patience };
+        default: {
+            const changes = changesOf(session.inputs, host, olds);
+            const rollback = planRollback(host, session.requested);
+            if (rollback?.kind === "refuse") return rollback;
+            // For changed settings, the pipeline refuses once it knows that they need a restart.
+            const restarts = changes.restart || rollback !== undefined;
+            const renamed = restarts ? refuseRenamingRestart(host, situation.nodeName) : undefined;
+            // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
+            const wait = rollback === undefined ? patience : { lookAgain: false };
+            return renamed ?? { kind: "repair", repair, changes, rollback, host, drift, ...wait };
+        }
     }
 }
 

@@ -6,6 +6,7 @@ import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import type { Repair } from "../decide/plans/repair";
 import { asAdopted } from "../decide/state/as-adopted";
 import { markerOf, whichCluster } from "../decide/state/identity";
+import { refuseRenamingRestart } from "../decide/state/renamed";
 import { hasK0sData, unitOf } from "../decide/state/scenario";
 import type { ClusterFacts } from "../model/cluster";
 import { kindOf, type NodeInputs } from "../model/inputs";
@@ -14,6 +15,7 @@ import { newProgress } from "../stages/operation";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { recordAdd } from "./add-node";
 import { observe } from "./reconcile/loop";
+import { expectsRestart } from "./changes";
 import {
     type AddOnHost,
     decideAdd,
@@ -102,14 +104,19 @@ export function withDryRun<T>(
 }
 
 /** A plan is no promise: the operation's own checks come before its first change. */
-function afterFirstChecks({ situation, create, known, stepsOf }: DryRun, checked: Checked): DryRun {
+function afterFirstChecks(
+    { situation, create, known, stepsOf }: DryRun,
+    checked: Checked & Pick<Session, "inputs">,
+): DryRun {
     const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
         isRefusal(plan) ? plan : (refuseToBeginAdd(plan, plan.host, checked) ?? plan);
     const beginUpdate = (plan: Known["update"]): Known["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
         if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, checked) ?? plan;
-        const isQuiet = plan.kind === "repair" && plan.repair.action === "nothing";
-        return isQuiet ? plan : (refuseVersions(checked) ?? plan);
+        if (plan.kind !== "repair") return refuseVersions(checked) ?? plan;
+        const restarts = expectsRestart(checked.inputs, plan.host, plan.changes);
+        const renamed = restarts ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;
+        return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
     };
     const beginRemoval = (plan: Known["remove"]): Known["remove"] =>
         plan.kind === "remove" ? (refuseToBeginRemoval(plan, checked) ?? plan) : plan;

@@ -1,4 +1,5 @@
 import { directoriesToStore } from "../decide/host/layout";
+import { abandonedUpgrade } from "../decide/state/abandoned-upgrade";
 import { isGone } from "../decide/state/gone";
 import { isOtherMachine } from "../decide/state/identity";
 import { memberOn } from "../decide/state/member-on";
@@ -81,8 +82,10 @@ async function readThrough(session: Session, id: string, outs: NodeOutputs): Pro
         nodeName: outs.nodeName,
     });
     const k0sVersion = host.status.state === "answers" ? host.status.version : outs.k0sVersion;
+    const abandoned = abandonedUpgrade(situation.cluster, inputsOf(outs), { ...situation, version: k0sVersion });
+    const drift = abandoned === undefined ? plan.drift : [...plan.drift, abandoned];
     const props = {
-        ...withDrift(outs, plan.drift.length === 0 ? "ready" : "degraded", plan.drift, plan.action),
+        ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, plan.action),
         k0sVersion,
         ...defined({ apiServer: serverInUse(host) }),
         ...placeInEtcd(situation, outs),

@@ -23,6 +23,8 @@ export interface Updated {
 export interface OrdinaryUpdate {
     readonly reconcile: (olds: NodeOutputs, given: GivenInputs) => Promise<Updated>;
     readonly store: (olds: NodeOutputs, given: GivenInputs) => Updated;
+    /** The error, which also stores `drift`. */
+    readonly failure: (error: unknown, outs: NodeOutputs, drift: string) => unknown;
 }
 
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: GivenInputs): boolean {
@@ -63,7 +65,12 @@ export function updateWithUpgrade(
         const prepared = await rollout.prepare(self, repairAndPrepare);
         if (prepared === undefined) return current;
         const { outs, made } = current;
-        const outcome = await inTurn(rollout, self, prepared, () => upgrade(node(), outs));
+        const outcome = await inTurn(rollout, self, prepared, () => {
+            const upgrading = node();
+            return upgrade(upgrading, outs).catch((error: unknown) => {
+                throw upgrading.progress.hostChanged ? ordinary.failure(error, outs, INTERRUPTED_UPGRADE) : error;
+            });
+        });
         if ("upgraded" in outcome)
             return { outs: outputsOf(given, { ...outcome.upgraded, origin: outs.origin }), made };
         self.log.line(`warning: upgrade deferred: ${outcome.deferred}`, "quiet");

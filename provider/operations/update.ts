@@ -2,15 +2,17 @@ import { defined } from "../basics/defined";
 import { reasonOf } from "../basics/errors";
 import { withLogins } from "../inputs/controllers";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
-import { updateNode } from "../pipelines/update-node";
+import { upgradeTarget } from "../model/upgrade";
 import type { Run } from "../run/run";
 import { type HostOperation, newProgress } from "../stages/operation";
 import { changedInputs, isStoredOnly } from "../state/diff";
+import { FAILED_UPDATE, storingDrift } from "../state/failed-update";
 import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../state/outputs";
 import { type Addition, addition, addUnder } from "./add-node";
+import { applyUpdate } from "./apply-update";
 import { knowledgeOf } from "./decide";
 import { decideUpdate, type UpdatePlan } from "./decide-update";
-import { foundHalfMade, foundIn, foundReady, keyToKnow } from "./found";
+import { foundHalfMade, foundIn, keyToKnow } from "./found";
 import type { Situation } from "./look";
 import { requireSameCluster } from "./other-cluster";
 import { Prefetch } from "./prefetch";
@@ -19,6 +21,7 @@ import { reconcile } from "./reconcile/loop";
 import type { Abandon, Task } from "./reconcile/task";
 import { logOf, type Node, type Session } from "./session";
 import { type LockScope, onHost, operationOf } from "./under-lock";
+import { pooledOperation } from "./upgrade";
 import { recordResource } from "../stages/membership/record-resource";
 import { foundDown, ifStillUnreachable, type StoreOnly, storeWhileDown } from "./store-while-down";
 import { additionAfterDead } from "./succession";
@@ -35,6 +38,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     const ordinary: OrdinaryUpdate = {
         reconcile: (outs, inputs) => updateOnHost(run, id, outs, inputs),
         store: (outs, inputs) => ({ outs: stored(outs, withLogins(inputs), inputs) }),
+        failure: (error, outs, drift) => storingDrift(error, { id, given, outs, drift }),
     };
     const apply = onlyStores(olds, withLogins(given)) ? ordinary.store : ordinary.reconcile;
     const updated = await (needsUpgrade(olds, given)
@@ -60,7 +64,12 @@ async function updateOnHost(run: Run, id: string, olds: NodeOutputs, given: Give
         .track(node, action, () =>
             Prefetch.during(node, (prefetch) => converge({ ...adding, prefetch }, olds, abandon)),
         )
-        .catch(ifStillUnreachable(olds, abandon));
+        .catch(ifStillUnreachable(olds, abandon))
+        .catch((error: unknown) => {
+            // With any other status, the state already calls for another update.
+            const isNew = olds.status === "ready" && node.progress.hostChanged;
+            throw isNew ? storingDrift(error, { id, given, outs: olds, drift: FAILED_UPDATE }) : error;
+        });
     if (found === undefined) return { outs: stored(olds, news, given) };
     const { origin: made } = found;
     return { outs: outputsOf(given, { ...found, origin: made ?? olds.origin }), made };
@@ -80,6 +89,8 @@ async function converge(
 }
 
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
+    // The opt-in may be removed in the middle of a rollout, which only the cluster can tell.
+    if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
     return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStored(olds, news);
 }
 
@@ -135,11 +146,11 @@ function repair(
                 case "rebuild":
                     return rebuildNode(adding, olds, { situation, plan }, locked);
                 case "repair": {
-                    const operation = onHost(operationOf(node, locked, situation, olds), locked.session, plan.host);
+                    const create = plan.changes.restart ? pooledOperation : operationOf;
+                    const operation = onHost(create(node, locked, situation, olds), locked.session, plan.host);
                     // The helper's own k0s may restart meanwhile.
                     Object.assign(node.progress, { begun: true, isResumable: true });
-                    await updateNode(operation, plan);
-                    const found = await foundReady(operation, node.run);
+                    const found = await applyUpdate(node, operation, plan);
                     await recordResource(operation, found.memberId, lifecycle);
                     return found;
                 }

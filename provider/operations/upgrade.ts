@@ -7,15 +7,16 @@ import { type NodeInputs, type PoolInputs } from "../model/inputs";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../pipelines/prepare-upgrade";
 import { upgradeNode } from "../pipelines/upgrade-node";
 import { recordResource } from "../stages/membership/record-resource";
-import type { HostOperation } from "../stages/operation";
+import type { HostOperation, Operation } from "../stages/operation";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { controllers } from "./add-node";
 import { reconcile, repeat } from "./reconcile/loop";
+import { withAbandonedUpgrade } from "./apply-update";
 import { knowledgeOf } from "./decide";
 import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
 import { dependentUpgrades } from "./dependents";
 import { foundReady } from "./found";
-import { look } from "./look";
+import { look, type Situation } from "./look";
 import type { End } from "./retry-policy";
 import type { Node, Session } from "./session";
 import { type Decided, settled, type Passing } from "./settled";
@@ -23,7 +24,7 @@ import { ifStillUnreachable } from "./store-while-down";
 import { onHost, operationOf, type LockedSession } from "./under-lock";
 import type { UpdatePlan } from "./decide-update";
 
-/** Workers without `maxUnavailable` are upgraded one at a time. */
+/** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
 const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
 /** API servers can fail their health check briefly after another controller's restart. */
@@ -114,7 +115,7 @@ function attemptUpgrade(node: Node, olds: NodeOutputs, onFailure: (error: unknow
             node.progress.isResumable = false;
             const found = await foundReady(operation, run);
             await recordResource(operation, found.memberId, run.program.lifecycleOf(inputs.owner));
-            return { upgraded: { ...found, k0sVersion: plan.to } };
+            return { upgraded: withAbandonedUpgrade(operation, inputs, { ...found, k0sVersion: plan.to }) };
         },
     });
 }
@@ -149,7 +150,13 @@ function upgradeOperation(
     locked: LockedSession,
 ): HostOperation {
     const inputs: NodeInputs = { ...node.inputs, drain: { ...node.inputs.drain, onFailure: "fail" } };
+    return onHost({ ...pooledOperation(node, locked, situation, olds), inputs }, locked.session, plan.host);
+}
+
+/** An operation in which a worker without `maxUnavailable` waits for the other such workers. */
+export function pooledOperation(node: Node, locked: LockedSession, situation: Situation, olds: NodeOutputs): Operation {
+    const { inputs } = locked.session;
     const pooled = inputs.role === "worker" ? { ...inputs, pool: inputs.pool ?? DEFAULT_POOL } : inputs;
-    const operation = operationOf(node, { ...locked, session: { ...locked.session, inputs: pooled } }, situation, olds);
-    return onHost({ ...operation, inputs }, locked.session, plan.host);
+    const session = { ...locked.session, inputs: pooled };
+    return { ...operationOf(node, { ...locked, session }, situation, olds), inputs };
 }

@@ -54,10 +54,14 @@ export const reinstallNode = pipeline(
     },
 );
 
+export const RESTART_ONLY: ReinstallPlan = {
+    ...{ unit: undefined, config: undefined, environment: false, entry: undefined },
+    ...{ restart: true, back: [], settings: [], notes: [] },
+};
+
 /** What a dry run assumes about changed settings. Only comparing the files on the host can show that no restart is needed. */
 export function expectedReinstall(): Result<ReinstallPlan | undefined> {
-    const files = { unit: undefined, config: undefined, environment: false, entry: undefined };
-    return new Result<ReinstallPlan | undefined>({ ...files, restart: true, back: [], settings: [], notes: [] });
+    return new Result<ReinstallPlan | undefined>(RESTART_ONLY);
 }
 
 /** Applies the current settings to an unfinished join, which may have failed because of the earlier ones (`before`). */
@@ -165,5 +169,9 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     } catch (error) {
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
+    // Reverting the program now needs no further restart. If this write fails, it costs only that restart.
+    const { record } = operation.progress.marked ?? {};
+    if (record?.kind === "reinstall")
+        await markHost(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
     return "Its old settings were restored, and k0s runs with them.";
 }

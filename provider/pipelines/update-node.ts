@@ -1,3 +1,4 @@
+import type { Rollback } from "../decide/plans/plan-rollback";
 import type { Repair } from "../decide/plans/repair-plan";
 import type { KnownSettings } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
@@ -12,7 +13,8 @@ import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { on, pipeline, Result, step } from "./pipeline";
 import { repairNode } from "./reconcile-node";
-import { expectedReinstall, reinstallNode } from "./reinstall-node";
+import { expectedReinstall, reinstallNode, RESTART_ONLY } from "./reinstall-node";
+import { rollBackUpgrade } from "./switch-version";
 
 /** How the node differs from the program, besides what the repair table covers. */
 export interface Changes {
@@ -21,6 +23,8 @@ export interface Changes {
     readonly files: boolean;
     /** What k0s was given, if it needs other settings now. Applying them usually restarts k0s. */
     readonly settings: KnownSettings | undefined;
+    /** `restartTriggers` asks for a restart, whether or not the settings need one. */
+    readonly restart: boolean;
     readonly labels: boolean;
     readonly taints: boolean;
 }
@@ -28,16 +32,27 @@ export interface Changes {
 export interface NodeUpdate {
     readonly repair: Repair;
     readonly changes: Changes;
+    /** Set if the program has reverted an unfinished upgrade. */
+    readonly rollback?: Rollback | undefined;
 }
 
 /** Repairs a node and applies changed inputs. */
-export const updateNode = pipeline((operation: HostOperation, { repair, changes }: NodeUpdate) => {
-    const { previous, files, settings, labels, taints } = changes;
+export const updateNode = pipeline((_: HostOperation, { repair, changes, rollback }: NodeUpdate) => [
+    refuseWhileVersionsMove,
+    rollback === undefined
+        ? step(applyChanges, repair, changes)
+        : [
+              step(rollBackUpgrade, rollback, changes, repair.action === "start"),
+              step(applyChanges, { ...repair, action: "adopt" }, { ...changes, restart: false }),
+          ],
+]);
+
+const applyChanges = pipeline((operation: HostOperation, repair: Repair, changes: Changes) => {
+    const { previous, files, settings, restart, labels, taints } = changes;
     const reinstall = settings === undefined ? undefined : expectedReinstall();
     const redirected = new Result(repair.lostServer !== undefined);
     const formerControllers = previous.cluster.controllers.map(({ host }) => host);
     return [
-        refuseWhileVersionsMove,
         // New settings may refer to new files, and the old settings to files that are removed.
         files && putFiles,
         settings &&
@@ -49,7 +64,7 @@ export const updateNode = pipeline((operation: HostOperation, { repair, changes 
                 () => reinstall.value === undefined && noteSettings(operation, commandDeadline()),
             ],
         repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers),
-        step(reinstallAndRepair, repair, reinstall, redirected),
+        step(reinstallAndRepair, repair, reinstall, restart, redirected),
         files && step(dropFiles, previous.files),
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
@@ -58,7 +73,8 @@ export const updateNode = pipeline((operation: HostOperation, { repair, changes 
 
 /** Settings come before the repair, because they may be what keeps the service from running. */
 const reinstallAndRepair = pipeline(
-    (_: HostOperation, repair: Repair, reinstall: ReinstallPlan | undefined, redirected: boolean) => {
+    (_: HostOperation, repair: Repair, planned: ReinstallPlan | undefined, restart: boolean, redirected: boolean) => {
+        const reinstall = restart ? { ...(planned ?? RESTART_ONLY), restart } : planned;
         const action = redirected ? "start" : repair.action;
         if (reinstall === undefined) return step(repairNode, { ...repair, action });
         const stopped = action === "start";

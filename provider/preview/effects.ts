@@ -3,18 +3,18 @@ import { counted } from "../basics/text";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
-import { isStoredOnly } from "../state/diff";
+import { isStoredOnly, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
 
+const RESTARTS = "k0s restarts without a drain";
 const RESTARTING = ["installFlags", "k0sConfig", "environment"];
 
 /** `changed`: the inputs that differ. */
 export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
     const has = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
-    const restart = has(...RESTARTING)
-        ? "k0s restarts without a drain, unless it already has these settings"
-        : undefined;
+    const forSettings = has(...RESTARTING) ? `${RESTARTS}, unless it already has these settings` : undefined;
+    const restart = requestsRestart(old, news) ? RESTARTS : forSettings;
     const interruptions = [repairEffect(old), upgrade ?? restart].filter((effect) => effect !== undefined);
     const others = [
         ...(has("files") ? ["files are written"] : []),

@@ -47,7 +47,12 @@ export async function checkUpdate(
                 const drain = { nodeName, settings: inputs.drain, isRemoval };
                 await report.drain(session.cluster.kube, drain, { ...circumstances, isTentative });
             }
-            return plan.kind === "repair" && plan.drift.length === 0 && plan.changes.settings === undefined;
+            return (
+                plan.kind === "repair" &&
+                plan.drift.length === 0 &&
+                plan.changes.settings === undefined &&
+                !plan.changes.restart
+            );
         },
     });
 }
@@ -70,6 +75,7 @@ function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]):
             return `${upgrade} ${when} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
         }
         case "repair":
+            if (plan.rollback !== undefined) return `rolls ${nodeName} back to ${plan.rollback.to}, if that is safe`;
             if (plan.drift.length > 0) return `repairs ${nodeName}: ${plan.drift.join("; ")}`;
             return `${nodeName} is healthy and can be updated`;
     }

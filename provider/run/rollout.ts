@@ -14,7 +14,7 @@ type Phase = "queued" | "preparing" | "upgrading" | "blocked";
 
 /** Orders the upgrades of one cluster within this process. The engine starts them in any order, and may never start some. */
 export class Rollout {
-    /** The first node that failed. No further upgrade starts in this run. */
+    /** The first node that failed. No further upgrade or restart of a healthy node starts in this run. */
     failedAt: string | undefined;
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
     completed = 0;
@@ -48,6 +48,10 @@ export class Rollout {
         });
     }
 
+    stopAt(nodeName: string): void {
+        this.failedAt ??= nodeName;
+    }
+
     inProgress(): string[] {
         return this.names(["upgrading"]);
     }
@@ -69,7 +73,7 @@ export class Rollout {
         try {
             return await action();
         } catch (error) {
-            this.failedAt ??= node.nodeName;
+            this.stopAt(node.nodeName);
             throw error;
         } finally {
             this.phases.set(node, "queued");

@@ -70,6 +70,15 @@ export function isStoredOnly(changed: readonly string[]): boolean {
     return changed.every((property) => effectOf(property) === "store");
 }
 
+/** Removing `restartTriggers`, or emptying it, restarts nothing. */
+export function requestsRestart(before: Restartable, { restartTriggers = [] }: Restartable): boolean {
+    return ![[], before.restartTriggers].some((same) => isDeepStrictEqual(restartTriggers, same));
+}
+
+interface Restartable {
+    readonly restartTriggers?: unknown;
+}
+
 /** Of both kinds of node; a property that is no input never replaces. */
 function effectOf(property: string): Effect | undefined {
     return (NODE_FIELDS.controller[property] ?? NODE_FIELDS.worker[property])?.effect;

@@ -62,6 +62,11 @@ export function outputsOf(inputs: GivenInputs, found: FoundOutputs): NodeOutputs
     return { ...echoed, ...found, requestedNodeName, schemaVersion: SCHEMA_VERSION };
 }
 
+export function withAddedDrift<T extends FoundOutputs>(outs: T, line: string): T {
+    const degraded = outs.status === "ready" && ({ status: "degraded", state: line } as const);
+    return { ...outs, ...degraded, drift: [...outs.drift, line] };
+}
+
 /** Inputs that these outputs were made from; complete, also where an older version did not have them all. Never throws. */
 export function inputsOf(outs: Bag | NodeOutputs): NodeInputs {
     const { requestedNodeName: nodeName, ...rest } = outs as Bag;

@@ -55,6 +55,7 @@ const OTHER: Readonly<Record<string, Bag>> = {
     adopt: { adopt: "takeOver" },
     allowStrandedWorkers: { allowStrandedWorkers: true },
     triggers: { triggers: ["2"] },
+    restartTriggers: { restartTriggers: ["2027"] },
     owner: { owner: "organization/mke/test/renamed" },
 };
 

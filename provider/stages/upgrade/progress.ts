@@ -1,6 +1,7 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
-import type { Upgrade } from "../../decide/plans/plan-upgrade";
+import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
 import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
@@ -11,6 +12,7 @@ import { ownMember } from "../service/reinstall-service";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
+import { readOrigin } from "./rollback";
 import { markerOf } from "../../decide/state/identity";
 import type { Member } from "../../model/cluster";
 
@@ -26,11 +28,13 @@ export function hasUnfinishedUpgrade({ hostFacts, clusterFacts, nodeName }: Host
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { to, binary }: Upgrade, deadline: Deadline) => {
+    async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
         const { cluster, clusterFacts, held, inputs, kind, nodeName } = operation;
         await held.prove();
         if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
-        await markHost(operation, recordOf(operation, "upgrade"), deadline);
+        const begun = markerOf(operation.hostFacts)?.operation;
+        const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
+        await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
         if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
             await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
         if (kind === "worker") return;
@@ -44,7 +48,7 @@ export const recordUpgrade = stage(
 export const verifyVersion = stage(
     VERIFYING,
     ({ timeouts }) => timeouts.ready,
-    (operation: HostOperation, upgrade: Upgrade, deadline: Deadline) =>
+    (operation: HostOperation, upgrade: VersionChange, deadline: Deadline) =>
         waitFor<string>({
             stage: VERIFYING,
             host: operation.target.address,
@@ -58,7 +62,7 @@ export const verifyVersion = stage(
 
 async function outdatedPart(
     operation: HostOperation,
-    { to, binary }: Upgrade,
+    { to, binary }: VersionChange,
     deadline: Deadline,
 ): Promise<string | undefined> {
     const { target, inputs, cluster, nodeName } = operation;

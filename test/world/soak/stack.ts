@@ -2,6 +2,7 @@ import { type Bag, bagOf, textOf } from "../../../provider/model/bag";
 import { kindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
+import { withoutSecretMarks } from "../support/stored-failure";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Edit } from "./planted-faults";
 
@@ -219,7 +220,7 @@ export class Stack {
             error = thrown as Error;
             const { id, properties } = thrown as { readonly id?: string; readonly properties?: Bag };
             if (goal !== undefined && id !== undefined && properties !== undefined)
-                after = { ...goal, id, outs: properties, isUnfinished: true };
+                after = { ...goal, id, outs: withoutSecretMarks(properties), isUnfinished: true };
         }
         // Whoever wakes up after its engine was killed tells nobody, and begins nothing new.
         if (command.isKilled) return new Promise<boolean>(() => undefined);

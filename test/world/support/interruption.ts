@@ -25,12 +25,15 @@ export class World {
         open.add(this);
     }
 
-    /** `settled`: nodes that exist; the other machines are blank. `clockSkew`: seconds that all are ahead of this process. */
-    static async start(settled: readonly string[], speed = 40, clockSkew = 0): Promise<World> {
+    /** `settled`: nodes that exist; the other machines are blank. `clockSkew`: seconds that all are ahead of this process. `k0s`: the version on all machines. */
+    static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<World> {
         const number = (worlds += 1);
         const sim = await startSimulation({ speed, wobble: false, seed: number, clockSkew });
         for (const [name, last] of Object.entries(ADDRESSES)) {
-            sim.host(name, { address: `10.${78 + Math.floor(number / 250)}.${number % 250}.${last}` });
+            sim.host(name, {
+                address: `10.${78 + Math.floor(number / 250)}.${number % 250}.${last}`,
+                ...(k0s && { k0s }),
+            });
         }
         sim.bootstrapController("c1");
         for (const name of settled) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");

@@ -29,12 +29,26 @@ export abstract class K0sDaemon implements Daemon {
     abstract listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
 
     prepare(): void {
+        this.writeRuntimeFiles();
+        this.extractExecutables();
+    }
+
+    private extractExecutables(): void {
+        const { dataDir, enableWorker, version } = this.config;
+        const names = [
+            ...(this.unit.name === "k0scontroller" ? ["etcd", "kube-apiserver"] : []),
+            ...(enableWorker ? ["kubelet", "containerd"] : []),
+        ];
+        for (const name of names) this.host.files.write(`${dataDir}/bin/${name}`, `${name} of k0s ${version}`, 0o750);
+    }
+
+    private writeRuntimeFiles(): void {
         this.host.files.write("/run/k0s/k0s.yaml.lock", "");
         this.host.files.write("/run/k0s/k0s.yaml", runtimeConfig(this.config, this.invocationId), 0o600);
     }
 
     start(): void {
-        this.prepare();
+        this.writeRuntimeFiles();
         // k0s's own pre-flight (observed.md 1)
         const isRejected = this.host.options.cgroup === 1 && !/^v1\.3[0-4]\./.test(this.config.version);
         if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
@@ -44,6 +58,7 @@ export abstract class K0sDaemon implements Daemon {
             return this.crashSoon(
                 "Error: pre-flight checks failed: unsupported configuration version: expected 3, got 2",
             );
+        this.extractExecutables();
         this.run();
     }
 

@@ -1,0 +1,28 @@
+import { memberAt } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
+import { compareVersions, isOlder } from "../../model/k0s-version";
+import { upgradeTarget } from "../../model/upgrade";
+import { controllerVersions } from "./controller-versions";
+
+/**
+ * Drift of a controller if an upgrade has left the controllers on different versions and the program will not finish it. `version` is
+ * this controller's own, which may be more recent than `cluster`.
+ */
+export function abandonedUpgrade(
+    cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,
+    inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
+    { peerAddress, version }: { readonly peerAddress: string; readonly version: string | undefined },
+): string | undefined {
+    if (inputs.role === "worker" || cluster.upgrade === undefined || version === undefined) return undefined;
+    const own = memberAt(cluster.members, peerAddress);
+    const others = controllerVersions({ ...cluster, members: cluster.members.filter((member) => member !== own) });
+    const versions = [...new Set([version, ...others])].sort(compareVersions);
+    const newest = versions.at(-1) ?? version;
+    const target = upgradeTarget(inputs);
+    if (versions.length === 1 || (target !== undefined && !isOlder(target, newest))) return undefined;
+    return (
+        `an unfinished upgrade left the controllers on k0s ${versions.join(" and ")}; ` +
+        `to finish it, set k0s.version to ${newest} with upgrade: "in-place"`
+    );
+}

@@ -1,0 +1,75 @@
+import type { Rollback } from "../decide/plans/plan-rollback";
+import type { VersionChange } from "../decide/plans/plan-upgrade";
+import type { NodeInputs } from "../model/inputs";
+import { isContainerdDropIn } from "../model/upgrade";
+import { relabelSelinux } from "../stages/files/label-selinux";
+import { dropFiles, putFiles } from "../stages/files/program-files";
+import { moveLeadership } from "../stages/membership/leave-etcd";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
+import { waitForNode } from "../stages/node/wait-for-node";
+import type { HostOperation } from "../stages/operation";
+import { stretchLock } from "../stages/prove-lock";
+import { ownMember, requireRestartable, restartReinstalled } from "../stages/service/reinstall-service";
+import { verifyVersion } from "../stages/upgrade/progress";
+import { restoreBinary, secureRollback } from "../stages/upgrade/rollback";
+import { on, pipeline, step, type Steps } from "./pipeline";
+import { verifyRestarted, waitForRestarted } from "./restart";
+
+interface FileChanges {
+    readonly files: boolean;
+    readonly previous: Pick<NodeInputs, "files">;
+}
+
+interface Switch {
+    readonly changes: FileChanges;
+    readonly replaceBinary: Steps<HostOperation>;
+    /** The service does not run, and is to be enabled as well. */
+    readonly stopped: boolean;
+}
+
+/** Restarts k0s with another binary. */
+export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => {
+    const own = ownMember(operation);
+    const mayLead = own?.health === "healthy" && operation.clusterFacts.members.length > 1;
+    return [
+        // Another controller may have failed during the drain.
+        requireRestartable,
+        mayLead && step(moveLeadership, operation.target, own),
+        operation.kind === "controller" && stretchLock,
+        // As late as possible: the running k0s reloads containerd drop-ins, and may not understand the other version's.
+        changes.files && [putFiles, step(removeOldDropIns, changes)],
+        replaceBinary,
+        step(restartReinstalled, { stopped }, () => undefined),
+    ];
+});
+
+/** Other obsolete files stay until the settings that refer to them have changed. */
+const removeOldDropIns = pipeline((operation: HostOperation, { previous }: FileChanges) => {
+    const { inputs } = operation;
+    const kept = Object.entries(previous.files).filter(([path]) => !isContainerdDropIn(path));
+    const files = { ...Object.fromEntries(kept), ...inputs.files };
+    return on({ ...operation, inputs: { ...inputs, files } }, step(dropFiles, previous.files));
+});
+
+export const verifySwitched = pipeline(({ kind }: HostOperation, change: VersionChange) => [
+    waitForRestarted,
+    verifyRestarted,
+    kind === "controller" && waitForKubelet,
+    step(verifyVersion, change),
+    relabelSelinux,
+    waitForNode,
+]);
+
+/** The failed upgrade has drained the node and still holds the others back, so this needs no drain and no pool slot. */
+export const rollBackUpgrade = pipeline(
+    (_: HostOperation, rollback: Rollback, changes: FileChanges, stopped: boolean) => [
+        requireRestartable,
+        step(secureRollback, rollback),
+        step(switchVersion, {
+            changes,
+            replaceBinary: step(restoreBinary, rollback),
+            stopped: stopped || rollback.untouched !== undefined,
+        }),
+        step(verifySwitched, rollback),
+    ],
+);

@@ -1,0 +1,87 @@
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { refuseRollback, type Rollback } from "../../decide/plans/plan-rollback";
+import type { UpgradeOrigin } from "../../model/host";
+import { type HostOperation, runsWorkloads } from "../operation";
+import { stage } from "../stage";
+import { previousPath } from "./binary";
+
+const STAGE = "rolling back the upgrade";
+
+/**
+ * k0s extracts each of its executables into `<data-dir>/bin` before it runs it (`StageExecutable` in its source). While those that
+ * write persistent data are unchanged, no other version has touched that data.
+ */
+export async function readOrigin(
+    operation: HostOperation,
+    version: string,
+    deadline: Deadline,
+): Promise<UpgradeOrigin> {
+    const { kind, target, inputs } = operation;
+    const names = [
+        ...(kind === "controller" ? ["etcd", "kube-apiserver"] : []),
+        ...(runsWorkloads(operation) ? ["kubelet", "containerd"] : []),
+    ];
+    const executables: Record<string, string> = {};
+    for (const name of names) {
+        const path = `${inputs.dataDir}/bin/${name}`;
+        const sum = await target.sha256(path, deadline);
+        if (sum !== undefined) executables[path] = sum;
+        // With another container runtime, k0s extracts no containerd.
+        else if (name !== "containerd") return { version };
+    }
+    return { version, executables };
+}
+
+/** Leaves k0s stopped if the proof depends on it: the service manager keeps restarting a failed k0s, which could succeed at any time. */
+export const secureRollback = stage(
+    "checking that the rollback is safe",
+    ({ timeouts }) => timeouts.stop,
+    async (operation: HostOperation, rollback: Rollback, deadline: Deadline) => {
+        const { target, kind, held } = operation;
+        await requireOldBinary(operation, rollback, deadline);
+        if (rollback.untouched === undefined) return "the minor version is the same";
+        await requireUntouched(operation, rollback, deadline);
+        await held.prove();
+        await target.service("stop", kind, deadline);
+        await requireUntouched(operation, rollback, deadline).catch(async (error: unknown) => {
+            await target.service("start", kind, deadline);
+            throw error;
+        });
+        return `k0s ${rollback.from} never started`;
+    },
+);
+
+async function requireOldBinary(
+    { target }: HostOperation,
+    { binary, from, to }: Rollback,
+    deadline: Deadline,
+): Promise<void> {
+    for (const path of [previousPath(binary), binary]) if ((await target.k0sVersion(path, deadline)) === to) return;
+    throw new RefusedError({
+        stage: STAGE,
+        host: target.address,
+        what: `${previousPath(binary)} is no longer k0s ${to}`,
+        advice: `Put that version there, or set \`k0s.version\` to ${from} again. Then run \`pulumi up\`.`,
+        topic: "upgrade-failed",
+    });
+}
+
+async function requireUntouched({ target }: HostOperation, rollback: Rollback, deadline: Deadline): Promise<void> {
+    for (const [path, sum] of Object.entries(rollback.untouched ?? {})) {
+        if ((await target.sha256(path, deadline)) === sum) continue;
+        const { what, advice, topic } = refuseRollback(rollback, `k0s ${rollback.from} may have run ${path}`);
+        throw new RefusedError({ stage: STAGE, host: target.address, what, advice, topic });
+    }
+}
+
+export const restoreBinary = stage(
+    "restoring the previous k0s binary",
+    ({ timeouts }) => timeouts.stop,
+    async ({ target, held }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {
+        await held.prove();
+        if ((await target.k0sVersion(binary, deadline)) !== to)
+            await target.moveFile(previousPath(binary), binary, deadline);
+        return to;
+    },
+);

@@ -1,0 +1,51 @@
+import { isDeepStrictEqual } from "node:util";
+import { MkeError } from "../basics/errors";
+import { NODE_FIELDS } from "../inputs/schema";
+import type { Bag } from "../model/bag";
+import type { GivenInputs } from "../model/inputs";
+import { InitFailure, type NodeOutputs, withAddedDrift } from "./outputs";
+
+export const FAILED_UPDATE = "an update of this node did not complete";
+
+const RECORDED = "The failure stays in `drift` until an update succeeds.";
+
+/** Pulumi's wire format of a secret is this signature beside `value`. */
+export const SECRET_SIGNATURE = { "4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270" } as const;
+
+export interface FailedUpdate {
+    readonly id: string;
+    readonly given: GivenInputs;
+    /** The outputs of the last success. Their inputs stay, so that the next update applies the same difference. */
+    readonly outs: NodeOutputs;
+    readonly drift: string;
+}
+
+/**
+ * The same error, which also makes Pulumi store `drift`. After a plain error Pulumi keeps the old state, so reverting the program would
+ * hide a half-changed node.
+ */
+export function storingDrift(error: unknown, { id, given, outs, drift }: FailedUpdate): unknown {
+    if (!(error instanceof MkeError) || outs.drift.includes(drift)) return error;
+    const failure = new InitFailure({
+        id,
+        inputs: given,
+        outs: withOldInputsSecret({ ...withAddedDrift(outs, drift) }, { ...given }),
+        error,
+    });
+    return Object.assign(error.advising(RECORDED), { id, properties: failure.properties, reasons: failure.reasons });
+}
+
+/** Pulumi encrypts an output only if the new input at its path is secret. Whether an old value was secret is unknown here. */
+function withOldInputsSecret(outs: Bag, given: Bag): Bag {
+    const isOld = (name: string, value: unknown): boolean =>
+        name in NODE_FIELDS.controller &&
+        !["nodeName", "owner"].includes(name) &&
+        value !== undefined &&
+        !isDeepStrictEqual(value, given[name]);
+    return Object.fromEntries(
+        Object.entries(outs).map(([name, value]) => [
+            name,
+            isOld(name, value) ? { ...SECRET_SIGNATURE, value } : value,
+        ]),
+    );
+}
