@@ -21,6 +21,7 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly sharesAddresses?: boolean;
     readonly isWholeCluster?: boolean;
     readonly joinsFirst?: boolean;
+    readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
     readonly dependents?: Dependents;
 }
@@ -29,6 +30,7 @@ interface Declared {
     readonly component: string;
     readonly children: ReadonlySet<string>;
     readonly retainOnDelete: boolean | undefined;
+    readonly resetsOnDestroy: boolean | undefined;
     readonly intent: pulumi.Inputs;
     /** What only the first child adds to the intent. */
     readonly first: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
@@ -60,6 +62,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
         component: prefix,
         children: new Set(places.map((place) => place.name)),
         retainOnDelete: opts?.retainOnDelete,
+        resetsOnDestroy: declaration.resetsOnDestroy,
         intent: {
             hosts,
             settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight }),
@@ -109,6 +112,7 @@ export function intentProperties(
         // The SDK keeps the inherited value in a field that its types do not show.
         protect: opts.protect ?? (opts.parent as { readonly __protect?: boolean } | undefined)?.__protect,
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
+        resetsOnDestroy: own?.resetsOnDestroy,
     });
     if (own === undefined)
         declareGroup({ prefix: ownerIn(name, opts.parent), kind, hosts: [declaredHost("", host, opts)] });

@@ -28,6 +28,8 @@ export interface ClusterFacts {
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
     /** By Node name, the API servers in the worker ConfigMap of each Node that is a minor version behind the controllers. */
     readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
+    /** Unhealthy members of other controllers whose hosts respond and no longer have k0s. */
+    readonly erasedMembers?: readonly bigint[];
     /** Virtual IPs of k0s's control plane load balancing; they move to another controller when their holder leaves. */
     readonly virtualAddresses?: readonly string[];
 }

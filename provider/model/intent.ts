@@ -13,6 +13,8 @@ export interface Lifecycle {
     readonly component?: string;
     readonly protect?: true;
     readonly retainOnDelete?: true;
+    /** Its control plane has `onDestroy: "reset"`. */
+    readonly resetsOnDestroy?: true;
 }
 
 /** One entry of a component's `hosts`. */
@@ -70,11 +72,12 @@ export interface DepartingNode {
 }
 
 export function lifecycleIn(value: unknown): Lifecycle {
-    const { component, protect, retainOnDelete } = bagOf(value);
+    const { component, protect, retainOnDelete, resetsOnDestroy } = bagOf(value);
     return {
         ...(typeof component === "string" && { component }),
         ...(protect === true && { protect }),
         ...(retainOnDelete === true && { retainOnDelete }),
+        ...(resetsOnDestroy === true && { resetsOnDestroy }),
     };
 }
 

@@ -60,3 +60,13 @@ export interface DeclaredNode {
     /** `declared`: only a manifest names it, for example under `--target`. `pending`: checked by the engine, but not joined. */
     readonly progress: "declared" | "pending" | "joined";
 }
+
+/** What a run knows about the nodes that it removes. */
+export interface Departures {
+    /** Names of the Nodes whose removal or rebuild is running. */
+    readonly inFlight: readonly string[];
+    /** Empty if the provider has not seen the program. */
+    readonly declared: readonly DeclaredNode[];
+    /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
+    readonly named: readonly string[];
+}

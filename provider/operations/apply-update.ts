@@ -41,11 +41,11 @@ function isRetried(error: unknown): boolean {
 async function inRollout<T>(
     rollout: Rollout,
     { nodeName, target, progress }: HostOperation,
-    { repair: { action } }: NodeUpdate,
+    { repair: { action, isPreventive = false } }: NodeUpdate,
     restart: () => Promise<T>,
 ): Promise<T> {
     const { failedAt = nodeName } = rollout;
-    if (failedAt !== nodeName && (action === "nothing" || action === "adopt")) {
+    if (failedAt !== nodeName && (isPreventive || action === "nothing" || action === "adopt")) {
         throw new RefusedError({
             stage: "restarting k0s",
             host: target.address,
@@ -56,7 +56,8 @@ async function inRollout<T>(
     try {
         return await restart();
     } catch (error) {
-        if (progress.marked?.record?.kind === "reinstall" && !isRetried(error)) rollout.stopAt(nodeName);
+        const hasRestarted = isPreventive || progress.marked?.record?.kind === "reinstall";
+        if (hasRestarted && !isRetried(error)) rollout.stopAt(nodeName);
         throw error;
     }
 }

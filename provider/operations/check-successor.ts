@@ -4,6 +4,7 @@ import { HostKeyError, MkeError, RefusedError } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
 import { nodeNameOf, peerAddressOf } from "../decide/host/names";
 import { refuseUnstable } from "../decide/plans/first-checks";
+import { withoutNodes } from "../decide/plans/predecessors";
 import { clusterAfterRemoval, successorOnResetHost } from "../decide/plans/reuse-host";
 import { isRefusal, refuse, type Refusal } from "../decide/plans/refusal";
 import { isServing } from "../decide/state/dead";
@@ -19,9 +20,12 @@ import type { Run } from "../run/run";
 import { newProgress } from "../stages/operation";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { controllers, recordAdd } from "./add-node";
-import { decideAdd } from "./decide";
+import { type AddOnHost, decideAdd } from "./decide";
 import { followMkeLayout, probePaths } from "./layout";
+import { withErasedMembers } from "./probe-erased";
+import type { Plan } from "./reconcile/task";
 import { refusedBy } from "./refused";
+import { planWithoutDead, successionOf } from "./remove-dead";
 import { candidatesFor, glanceSeconds, isUnreachable, type Node, openSession, type Session } from "./session";
 import { onHost, operationOf } from "./under-lock";
 import { defined } from "../basics/defined";
@@ -100,7 +104,7 @@ async function checkJoin(
     old: NodeOutputs,
     { host: probed, isSameMachine }: { readonly host: HostFacts; readonly isSameMachine: boolean },
 ): Promise<void> {
-    const cluster = clusterAfterRemoval(await factsOf(opened), old);
+    const cluster = clusterAfterRemoval(await withErasedMembers(opened, await factsOf(opened)), old);
     const found = await followMkeLayout(opened.target, { ...opened, clusterFacts: cluster }, probed);
     const { host, inputs } = isSameMachine
         ? successorOnResetHost({ host: found, inputs: opened.inputs }, { ...inputsOf(old), ...old.directories }, old)
@@ -112,13 +116,20 @@ async function checkJoin(
         ...{ host, cluster, nodeName: nodeNameOf(host, inputs), peerAddress: address.address },
         ...{ unreachable: undefined, otherHostKey: false, targetEtcd: undefined },
     };
-    const plan = refuseWithoutHelper(node, session) ?? decideAdd(session, situation, { state: {}, isNew: true });
+    const succession = successionOf(session, { situation, record: undefined, held: undefined });
+    const plan =
+        refuseWithoutHelper(node, session) ??
+        planWithoutDead<AddOnHost & Plan>(node, situation, succession, {
+            plan: (facts) => decideAdd(session, facts, { state: {}, isNew: true }),
+            isBlocked: ({ steps }) => steps.kind === "join",
+        });
     recordAdd(node, situation, plan);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
     if (plan.steps.kind !== "join") return;
     const unstable = refuseBrokenBystanders(session, cluster);
     if (unstable !== undefined) throw refusedBy(unstable, inputs.host);
-    const operation = onHost(operationOf(node, { session, held: NO_LOCK }, situation, { token: "" }), session, host);
+    const afterwards = { ...situation, cluster: withoutNodes(cluster, plan.removeFirst ?? []) };
+    const operation = onHost(operationOf(node, { session, held: NO_LOCK }, afterwards, { token: "" }), session, host);
     // Bound to the machine as it is now, with its marker.
     const { target } = onHost(operation, session, found);
     await checkAheadOfJoin({ ...operation, target }, inputs.role === "worker" ? [] : controllers(operation, node.run));
@@ -137,6 +148,6 @@ function refuseWithoutHelper(node: Node, { cluster: { helper } }: Session): Refu
 function refuseBrokenBystanders({ inputs, run }: Session, cluster: ClusterFacts): Refusal | undefined {
     const mayRepair = inputs.onUnreachable === "remove-from-cluster" || namedUnreachable().length > 0;
     if (inputs.role !== "worker" || mayRepair) return undefined;
-    const nodeNames = run.inFlight.departingNodes(cluster.helper.clusterId);
-    return refuseUnstable({ inputs, cluster }, { nodeNames, memberIds: [] });
+    const departures = run.departures(cluster.helper.clusterId);
+    return refuseUnstable({ inputs, cluster, departures }, { nodeNames: [], memberIds: [] });
 }

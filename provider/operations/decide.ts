@@ -8,6 +8,7 @@ import {
     type RemovePlan,
 } from "../decide/plans/plan";
 import { installProblems } from "../decide/host/component-versions";
+import { departingControllers } from "../decide/state/departing";
 import { isOtherMachine } from "../decide/state/identity";
 import { nodeNameOf, peerAddressOf } from "../decide/host/names";
 import { twinRefusal } from "../decide/host/collisions";
@@ -183,14 +184,16 @@ function decideEnd(session: Session, situation: Situation, knowledge: Knowledge)
 
 /** What differs from a healthy node and what an update does about it; undefined where the host does not answer. */
 export function decideRepair(
-    { inputs, cluster: { config } }: Session,
+    { inputs, run, cluster: { config } }: Session,
     situation: Situation,
     { state, record }: Knowledge,
 ): Repair | undefined {
     const { host, cluster, nodeName, peerAddress, targetEtcd } = situation;
     if (host === undefined) return undefined;
     const { role, owner, labels, taints, installFlags, environment, files } = inputs;
+    const departing = departingControllers(cluster, owner, run.departures(cluster.helper.clusterId));
     return repairFor({
+        departing: departing.flatMap(({ peerAddress: address }) => address ?? []),
         role,
         host,
         cluster,

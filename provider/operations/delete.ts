@@ -5,8 +5,10 @@ import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { checkRunGuards, type DeleteInRun, refuseEndOfCluster } from "../decide/plans/run-guards";
 import { tracesOf } from "../decide/state/dead";
 import { memberIdToHex } from "../model/cluster";
+import type { NodeInputs } from "../model/inputs";
 import { keyIn } from "../model/intent";
 import { endCluster } from "../pipelines/end-cluster";
+import type { Component } from "../run/program";
 import type { Run } from "../run/run";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { skippedHooks } from "../stages/hooks";
@@ -16,6 +18,7 @@ import { removedAfterEnd, resetAlone } from "./after-end";
 import { withStateDeleteAdvice } from "./cluster-gone";
 import { decideDelete, type EndOfCluster, isLastController, knowledgeOf } from "./decide";
 import { beforeSuccessor } from "./delete-first";
+import { withWorkingLogin } from "./fallback-login";
 import type { Situation } from "./look";
 import { reconcile } from "./reconcile/loop";
 import type { Seen, Task } from "./reconcile/task";
@@ -26,7 +29,7 @@ import { notReset, takeOut } from "./take-out";
 import { type LockedSession, operationOf, withHost } from "./under-lock";
 
 type DeletePlan = RemovePlan | EndOfCluster;
-type StoredNode = Node & { readonly state: NodeOutputs };
+type StoredNode = Omit<Node, "inputs"> & { inputs: NodeInputs; readonly state: NodeOutputs };
 
 /**
  * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the removal, and
@@ -40,6 +43,7 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
 }
 
 async function removeNode(node: StoredNode): Promise<void> {
+    node.inputs = await withWorkingLogin(node);
     if (await removedAfterEnd(node, node.state)) return;
     try {
         await reconcile(node, removal(node));
@@ -71,7 +75,7 @@ function removal(node: StoredNode): Task<DeletePlan, void> {
 }
 
 /**
- * A healthy controller that its component dropped first removes the dead ones dropped with it: they block it, and the engine does not
+ * A healthy controller first removes the dead ones that were dropped with it: they block it, and the engine does not
  * start their deletes while it depends on them.
  */
 function planDelete(node: StoredNode, session: Session, seen: Seen): DeletePlan | LeaveAlone | Refusal {
@@ -81,14 +85,21 @@ function planDelete(node: StoredNode, session: Session, seen: Seen): DeletePlan 
         if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(session.inputs)].join("; ") };
         return checkRunGuards(deleteInRun(node), { ...situation, isLast: isLastController(session) }) ?? own;
     };
-    const component = isHealthyMember(state, seen.situation) ? run.program.droppedBy(state) : undefined;
-    const succession = component && { ...successionOf(session, seen, component), lifecycle: state.lifecycle ?? {} };
-    const planned = succession
+    const succession = { ...successionOf(session, seen, droppingComponent(node)), lifecycle: state.lifecycle ?? {} };
+    const planned = isHealthyMember(state, seen.situation)
         ? planWithoutDead(node, seen.situation, succession, { plan, isBlocked: ({ kind }) => kind !== "leave-alone" })
         : plan(seen.situation);
     if (!isRefusal(planned) || planned.topic !== "quorum") return planned;
     const unblocking = run.inFlight.removalsOfMembers(state.clusterId, blockersOf(state, seen.situation));
     return unblocking.length > 0 ? { ...planned, passesWithOthers: true } : planned;
+}
+
+/** `destroy` declares nothing. It drops all hosts of a control plane that has opted in, with the settings that this node has stored. */
+function droppingComponent({ run, state, inputs }: StoredNode): Component | undefined {
+    const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
+    const isDestroy = run.declarations.nodes().length === 0;
+    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
+    return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
 function deleteInRun({ run: { declarations, program }, state: node }: StoredNode): DeleteInRun {

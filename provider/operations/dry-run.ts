@@ -98,7 +98,8 @@ export function withDryRun<T>(
         const [plans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const { nodeName } = seen.situation;
         const result = decisionsOn(session, { ...seen.situation, cluster }, state, olds);
-        const checked = { inputs: session.inputs, cluster, nodeName, plans, mkeConfig };
+        const departures = run.departures(cluster.helper.clusterId);
+        const checked = { inputs: session.inputs, cluster, nodeName, plans, mkeConfig, departures };
         return { done: await use(afterFirstChecks(result, checked), session) };
     });
 }

@@ -21,6 +21,7 @@ import { readShared } from "../cluster/shared-view";
 import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { nodeNamed } from "../model/named";
+import { withErasedMembers } from "./probe-erased";
 import { PROBE_STAGE as STAGE, type Probed, probeHost, probeUnlessDead } from "./probe-host";
 import { withWorkerServers } from "./probe-workers";
 import { withResolvedServers } from "./worker-servers";
@@ -70,7 +71,7 @@ export function look(session: Session, remembered: Remembered, lease?: LeaseObje
     const deadline = Deadline.afterSeconds(LOOK_SECONDS);
     const view = readCluster(session.cluster, options, deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
-        .then((facts) => (remembered.leaves ? withWorkerServers(session, facts) : facts));
+        .then((facts) => (remembered.leaves ? withWorkerServers : withErasedMembers)(session, facts));
     return lookAt(session, remembered, view, () => probeUnlessDead(session, remembered, view));
 }
 

@@ -10,7 +10,7 @@ import {
     withPredecessorAdvice,
 } from "../decide/plans/predecessors";
 import { isRefusal, refuse, type Refusal } from "../decide/plans/refusal";
-import { livenessOf, tracesOf } from "../decide/state/dead";
+import { isErasedHostOf, livenessOf, tracesOf } from "../decide/state/dead";
 import { isOtherMachine } from "../decide/state/identity";
 import { recordsIn } from "../lock/records";
 import { addressesOf } from "../model/addresses";
@@ -144,7 +144,9 @@ function planRemoval(
     return decideRemove(session, situation, knowledgeOf(defined({ memberId, machineId, token }), record));
 }
 
-/** A rejected login is a response too. Another machine at the address is not the dead node. */
-function responds({ host, loginRejected }: Situation, { machineId }: DepartingNode): boolean {
-    return host === undefined ? loginRejected === true : !isOtherMachine(host, defined({ machineId }));
+/** A rejected login is a response too. Another machine at the address is not the dead node, and neither is an erased one. */
+function responds({ host, loginRejected, cluster }: Situation, dead: DepartingNode): boolean {
+    if (host === undefined) return loginRejected === true;
+    const { member } = tracesOf(dead, cluster);
+    return !isOtherMachine(host, defined({ machineId: dead.machineId })) && !(member && isErasedHostOf(member, host));
 }

@@ -153,7 +153,7 @@ export function operationOf(
         backups: node.run.backups.of(cluster.helperFacts.clusterId),
         takingTurnToDrain: (action) => withLock(requestFor(session, { drain: inputs.drain.concurrency }), action),
         whileAway: (action) => whileAway(locked, situation, action),
-        departingNodes: () => node.run.inFlight.departingNodes(cluster.helperFacts.clusterId),
+        departures: () => node.run.departures(cluster.helperFacts.clusterId),
     };
 }
 

@@ -1,5 +1,6 @@
 import { defined } from "../basics/defined";
 import { reasonOf } from "../basics/errors";
+import type { Refusal } from "../decide/plans/refusal";
 import { withLogins } from "../inputs/controllers";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
 import { upgradeTarget } from "../model/upgrade";
@@ -19,6 +20,7 @@ import { Prefetch } from "./prefetch";
 import { nameAgain, rebuildNode } from "./rebuild";
 import { reconcile } from "./reconcile/loop";
 import type { Abandon, Task } from "./reconcile/task";
+import { planWithoutDead, successionOf } from "./remove-dead";
 import { logOf, type Node, type Session } from "./session";
 import { type LockScope, onHost, operationOf } from "./under-lock";
 import { pooledOperation } from "./upgrade";
@@ -129,9 +131,16 @@ function repair(
         remembered: olds,
         lockScope: (situation, session) => lockScopeOf(session, olds, situation),
         onPlanned: ({ plan: { kind } }) => void (node.mayRebuild = kind === "rebuild" || kind === "refuse"),
-        plan: (session, { situation, record }) =>
-            storeWhileDown(session, situation, olds) ??
-            decideUpdate(session, situation, knowledgeOf(olds, record), olds),
+        plan: (session, seen) => {
+            const plan = (situation: Situation): UpdatePlan | Refusal =>
+                decideUpdate(session, situation, knowledgeOf(olds, seen.record), olds);
+            if (node.inputs.role === "worker" || seen.situation.host === undefined)
+                return storeWhileDown(session, seen.situation, olds) ?? plan(seen.situation);
+            return planWithoutDead(node, seen.situation, successionOf(session, seen), {
+                plan,
+                isBlocked: needsAllVoters,
+            });
+        },
         apply: async ({ situation, plan }, locked) => {
             switch (plan.kind) {
                 case "store":
@@ -146,7 +155,7 @@ function repair(
                 case "rebuild":
                     return rebuildNode(adding, olds, { situation, plan }, locked);
                 case "repair": {
-                    const create = plan.changes.restart ? pooledOperation : operationOf;
+                    const create = plan.changes.restart || plan.repair.isPreventive ? pooledOperation : operationOf;
                     const operation = onHost(create(node, locked, situation, olds), locked.session, plan.host);
                     // The helper's own k0s may restart meanwhile.
                     Object.assign(node.progress, { begun: true, isResumable: true });
@@ -157,6 +166,11 @@ function repair(
             }
         },
     };
+}
+
+/** A controller restarts or rejoins only while all other members are healthy. */
+function needsAllVoters(plan: UpdatePlan): boolean {
+    return plan.kind !== "repair" || plan.changes.settings !== undefined || plan.changes.restart;
 }
 
 /** The machine, too, unless it is a new one with a name of its own: that name is locked before the machine, for the second half. */

@@ -11,7 +11,8 @@ import { foreseeReinstall } from "../stages/service/foresee-reinstall";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
-import { on, pipeline, Result, step } from "./pipeline";
+import { whileUnavailable } from "./drain";
+import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
 import { expectedReinstall, reinstallNode, RESTART_ONLY } from "./reinstall-node";
 import { rollBackUpgrade } from "./switch-version";
@@ -52,6 +53,10 @@ const applyChanges = pipeline((operation: HostOperation, repair: Repair, changes
     const reinstall = settings === undefined ? undefined : expectedReinstall();
     const redirected = new Result(repair.lostServer !== undefined);
     const formerControllers = previous.cluster.controllers.map(({ host }) => host);
+    const redirectAndRepair: Steps<HostOperation> = [
+        repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers),
+        step(reinstallAndRepair, repair, reinstall, restart, redirected),
+    ];
     return [
         // New settings may refer to new files, and the old settings to files that are removed.
         files && putFiles,
@@ -63,13 +68,18 @@ const applyChanges = pipeline((operation: HostOperation, repair: Repair, changes
                 ),
                 () => reinstall.value === undefined && noteSettings(operation, commandDeadline()),
             ],
-        repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers),
-        step(reinstallAndRepair, repair, reinstall, restart, redirected),
+        repair.isPreventive ? inOneTurn(operation, redirectAndRepair) : redirectAndRepair,
         files && step(dropFiles, previous.files),
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
     ];
 });
+
+/** Counts the node as unavailable once for all steps, some of which would otherwise wait for a turn of their own. */
+function inOneTurn(operation: HostOperation, steps: Steps<HostOperation>): Steps<HostOperation> {
+    const hasTurn: HostOperation = { ...operation, whileAway: (run) => run() };
+    return around<HostOperation>(whileUnavailable, on(hasTurn, steps));
+}
 
 /** Settings come before the repair, because they may be what keeps the service from running. */
 const reinstallAndRepair = pipeline(

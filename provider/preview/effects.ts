@@ -1,8 +1,11 @@
 /** What a change does to a node, in words, from inputs and state alone. */
 import { counted } from "../basics/text";
+import { withLogins } from "../inputs/controllers";
+import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
+import { controllersIn } from "../run/known-controllers";
 import { isStoredOnly, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
 
@@ -15,7 +18,8 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     const upgrade = upgradeEffect(old, news);
     const forSettings = has(...RESTARTING) ? `${RESTARTS}, unless it already has these settings` : undefined;
     const restart = requestsRestart(old, news) ? RESTARTS : forSettings;
-    const interruptions = [repairEffect(old), upgrade ?? restart].filter((effect) => effect !== undefined);
+    const redirect = has("cluster") ? redirectEffect(old, news) : undefined;
+    const interruptions = [repairEffect(old), redirect, upgrade ?? restart].filter((effect) => effect !== undefined);
     const others = [
         ...(has("files") ? ["files are written"] : []),
         ...(has("labels", "taints") ? ["the Node is patched"] : []),
@@ -23,6 +27,19 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     if (interruptions.length > 0) return [...interruptions, ...others].join("; ");
     if (isStoredOnly(changed)) return "only stored; the node is not changed";
     return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
+}
+
+/** In a preview, a pool's `cluster` is unknown while its control plane changes. */
+function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
+    const { apiServer = "" } = old;
+    const server = URL.canParse(apiServer) ? [new URL(apiServer).hostname] : [];
+    const lists = (inputs: Bag): boolean =>
+        shareAddress(
+            server,
+            controllersIn(withLogins(inputs)["cluster"], []).map(({ host }) => host),
+        );
+    if (!lists({ ...old }) || lists(news)) return undefined;
+    return `k0s restarts to use another controller if ${server.join()} is removed`;
 }
 
 function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: Bag): string | undefined {

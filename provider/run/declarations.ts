@@ -1,5 +1,5 @@
-import { type Bag, holdsUnknown, isBag } from "../model/bag";
-import { kindOf, type NodeKind } from "../model/inputs";
+import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
+import { type Connection, kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { lifecycleIn } from "../model/intent";
 import { type DeclaredGroup, type DeclaredNode, ownersOf, parseManifest } from "../model/manifest";
 import type { NodeOutputs } from "../state/outputs";
@@ -97,6 +97,24 @@ export class Declarations {
         if (entry === undefined || entry.hasBegunCreate === true) return undefined;
         if (entry.inputs === undefined && entry.isReplacedWith !== true) return undefined;
         return (entry.storedToken ?? node.token) === node.token ? { successor: entry.inputs } : undefined;
+    }
+
+    /** The most common connection settings in the node's component, else among its kind, else in the program, unless that lists the node. */
+    siblingConnection(node: Pick<NodeInputs, "role" | "owner" | "host">): Connection | undefined {
+        if (this.entryOf(node)?.inputs?.["host"] === node.host) return undefined;
+        const checked = [...this.entries.values()].filter(({ inputs }) => isBag(inputs?.["connection"]));
+        const groups = [
+            checked.filter(({ component }) => component !== undefined && node.owner.startsWith(component)),
+            checked.filter(({ kind }) => kind === kindOf(node.role)),
+            checked,
+        ];
+        const counts = new Map<string, number>();
+        for (const { inputs } of groups.find((group) => group.length > 0) ?? []) {
+            const text = JSON.stringify({ ...bagOf(inputs?.["connection"]), hostKey: undefined });
+            counts.set(text, (counts.get(text) ?? 0) + 1);
+        }
+        const [[text] = []] = [...counts].sort(([, a], [, b]) => b - a);
+        return text === undefined ? undefined : (JSON.parse(text) as Connection);
     }
 
     /** True if the engine has checked every node of this node's component. */

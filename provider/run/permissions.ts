@@ -13,18 +13,23 @@ import type { NodeOutputs } from "../state/outputs";
  */
 export class Permissions {
     private readonly said = new Map<string, Bag>();
+    /** The current credentials of controllers, by host. */
+    private readonly logins = new Map<string, Connection>();
     private readonly granted = new Set<string>();
 
     /** Keeps what checked inputs say; a resource is known by its owner. */
     remember(kind: NodeKind, inputs: Bag): void {
         const { owner } = inputs;
         if (typeof owner === "string") this.said.set(keyOf(kind, owner), inputs);
+        if (kind === "controller") loginsIn(inputs).forEach((login, host) => this.logins.set(host, login));
     }
 
     /** The inputs of a removal: those in state, and what the program of this process says of the same resource. */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
         const now = this.said.get(keyOf(kind, inputs.owner));
-        return now === undefined ? inputs : withCurrentSettings(inputs, now);
+        const controllers = inputs.cluster.controllers.map((controller) => withLogin(controller, this.logins));
+        const current = { ...inputs, cluster: { ...inputs.cluster, controllers } };
+        return now === undefined ? current : withCurrentSettings(current, now);
     }
 
     /** A successor was permitted to remove this node, so the engine's delete is permitted too. */

@@ -2,7 +2,7 @@ import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { keyIn, type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
-import type { NodeOutputs } from "../state/outputs";
+import { inputsOf, type NodeOutputs } from "../state/outputs";
 import type { Ticket } from "../model/bootstrap";
 
 /** A component as the current program declares it. */
@@ -43,7 +43,7 @@ export class Program {
     private readonly resources = new Map<string, Resource>();
     private readonly components = new Map<string, Component & { readonly encoded: string }>();
     /** Cluster IDs by component. */
-    private readonly clusters = new Map<string, unknown>();
+    private readonly controlPlanes = new Map<string, unknown>();
     /** By the token of the old node. */
     private readonly replacements = new Map<string, Replacement & { isConfirmed: boolean }>();
 
@@ -87,7 +87,7 @@ export class Program {
         const resource = this.resources.get(owner);
         if (resource === undefined) return;
         const { component } = resource.lifecycle;
-        if (component !== undefined) this.clusters.set(component, olds["clusterId"]);
+        if (component !== undefined && news["role"] !== "worker") this.controlPlanes.set(component, olds["clusterId"]);
         if (result.replaces.length === 0) return;
         // The engine itself enforces `protect` on a replacement.
         const { protect: _, ...stored } = resource.storedLifecycle ?? lifecycleIn(olds["lifecycle"]);
@@ -137,9 +137,20 @@ export class Program {
 
     /** The component whose host list no longer has this stored node. */
     droppedBy(node: NodeOutputs): Component | undefined {
-        const [parent, ...others] = [...this.components.values()].filter(({ prefix }) => this.isChild(node, prefix));
-        if (parent === undefined || others.length > 0 || this.isAmbiguous(node, parent)) return undefined;
+        const all = [...this.components.values()];
+        const [parent, ...others] = all.filter(({ prefix }) => this.isChild(node, prefix));
+        if (parent === undefined) return all.find((component) => this.isFormerChild(node, component));
+        if (others.length > 0 || this.isAmbiguous(node, parent)) return undefined;
         return parent.hosts.some(({ key }) => parent.prefix + key === node.owner) ? undefined : parent;
+    }
+
+    /** An alias renames only the children that stay. A controller that was dropped meanwhile still lists them as its siblings. */
+    private isFormerChild(node: NodeOutputs, { prefix, hosts }: Component): boolean {
+        const listed = hosts.flatMap(({ host }) => host ?? []);
+        const siblings = inputsOf(node).cluster.controllers.map(({ host }) => host);
+        const isSameCluster = node.role !== "worker" && this.controlPlanes.get(prefix) === node.clusterId;
+        const wasListed = node.lifecycle?.component !== undefined && shareAddress(siblings, [node.host]);
+        return isSameCluster && wasListed && shareAddress(siblings, listed) && !shareAddress([node.host], this.hosts());
     }
 
     /** Without a recorded component, `worker-gpu-a` fits the pools `worker` and `worker-gpu`, unless its key is its address. */
@@ -152,7 +163,7 @@ export class Program {
     private isChild(node: NodeOutputs, prefix: string): boolean {
         if (keyIn(prefix, node) !== undefined) return true;
         if (node.role === "worker" || node.lifecycle?.component !== undefined) return false;
-        return node.owner.startsWith(prefix) && this.clusters.get(prefix) === node.clusterId;
+        return node.owner.startsWith(prefix) && this.controlPlanes.get(prefix) === node.clusterId;
     }
 
     /** The default `cluster.maxControllers` limits the final size: during a replacement the new controllers come on top of it. */

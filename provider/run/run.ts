@@ -1,9 +1,10 @@
+import type { Departures } from "../model/manifest";
 import type { Bag } from "../model/bag";
 import { KnownBackups } from "./backups";
 import { InFlight } from "./in-flight";
 import { KnownControllers } from "./known-controllers";
 import { KnownWorkers } from "./known-workers";
-import { Permissions, withCurrentSettings } from "./permissions";
+import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
 import { Tokens } from "./tokens";
 import { Program } from "./program";
 import { SilentHosts } from "../basics/silent-hosts";
@@ -54,8 +55,18 @@ export class Run {
         const current = component === undefined ? own : withCurrentSettings(own, component.settings);
         const { owner } = this.declarations.resourceOf(node) ?? node;
         const { minControllers = current.cluster.minControllers } = component ?? this.program.componentOf(owner) ?? {};
-        const inputs = { ...current, cluster: { ...current.cluster, minControllers } };
+        const inputs: NodeInputs = {
+            ...current,
+            cluster: { ...current.cluster, minControllers },
+            // Another controller is the last one if the first was dead.
+            ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),
+        };
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
+    }
+
+    departures(clusterId: string): Departures {
+        const declared = this.declarations.groups().length === 0 ? [] : this.declarations.nodes();
+        return { inFlight: this.inFlight.departingNodes(clusterId), declared, named: namedUnreachable() };
     }
 
     rolloutOf(clusterId: string | undefined): Rollout {

@@ -4,6 +4,7 @@ import type { ClusterFacts } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
 import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { NodeIdentity } from "../decide/state/dead";
@@ -36,8 +37,7 @@ export interface Operation {
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */
     readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
-    /** Names of the Nodes that this run is removing or rebuilding. */
-    readonly departingNodes: () => readonly string[];
+    readonly departures: () => Departures;
 }
 
 /** What has happened so far. */

@@ -102,7 +102,10 @@ function changesBetween({ olds, before, news }: Bags): string[] {
 
 /** A controller's record in the cluster must follow its resource options (safety.md 25). State without a record needs no update. */
 function hasStaleRecord({ role, lifecycle }: Bag, news: Bag): boolean {
-    return role !== "worker" && lifecycle !== undefined && !isDeepStrictEqual(lifecycle, news["lifecycle"]);
+    if (role === "worker" || lifecycle === undefined) return false;
+    // Earlier releases did not record `resetsOnDestroy`, so its absence alone causes no update.
+    const { resetsOnDestroy: _, ...older } = bagOf(news["lifecycle"]);
+    return !isDeepStrictEqual(lifecycle, news["lifecycle"]) && !isDeepStrictEqual(lifecycle, older);
 }
 
 function isSame(name: string, before: unknown, after: unknown): boolean {

@@ -119,6 +119,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
             ...{ kind: "controller", name, places, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
             isWholeCluster: namesNoOthers(args.cluster?.controllers, places),
+            resetsOnDestroy: onDestroy === "reset",
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
         for (const place of places) {

@@ -1,9 +1,11 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
+import type { Departures } from "../../model/manifest";
 import type { Versions } from "../host/component-versions";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
+import { exemptDeparting } from "../state/departing";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
 import type { AddPlan, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
@@ -12,6 +14,7 @@ import { checkGuards } from "./guards";
 /** What the first stages of an operation compare, found by one look. */
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "mkeConfig"> {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s">;
+    readonly departures?: Departures;
 }
 
 /**
@@ -42,9 +45,12 @@ export function refuseVersions(checked: Checked, installs?: Versions["installs"]
 }
 
 export function refuseUnstable(
-    { cluster, inputs }: Pick<Checked, "cluster" | "inputs">,
-    exempt: Exempt,
+    { cluster, inputs, departures }: Pick<Checked, "cluster" | "inputs" | "departures">,
+    own: Exempt,
 ): Refusal | undefined {
+    const exempt = departures
+        ? exemptDeparting(own, { ...inputs, kind: kindOf(inputs.role) }, departures, cluster)
+        : own;
     const problems = clusterProblems(cluster, withNodeTolerance(exempt, inputs));
     const lasting = problems.filter(({ transient }) => !transient);
     if (lasting.length === 0) return undefined;

@@ -4,8 +4,8 @@ import { shellWord } from "../../basics/shell";
 import { majority } from "./quorum";
 
 /**
- * Commands that remove unhealthy members which block a join. The provider never removes a controller that the program still lists on
- * behalf of another resource: it may be untargeted, protected or about to recover.
+ * Commands that remove unhealthy members which block a join. The provider removes a controller that the program still lists
+ * only if its host was erased: otherwise it may be untargeted, protected or about to recover.
  */
 export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "members" | "etcdMembers">): string[] {
     const voters = members.filter(({ learner }) => !learner);

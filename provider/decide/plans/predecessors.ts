@@ -46,7 +46,7 @@ export interface Predecessor {
     readonly isPermitted: boolean;
 }
 
-/** Nodes that the program has given up and that appear to be down (safety.md 25). Their removal still has to prove them dead. */
+/** Nodes that appear to be down, and that the program has given up or whose hosts were erased (safety.md 25). Their removal still has to prove them dead. */
 export function predecessorsOf(succession: Succession, cluster: ClusterFacts): Predecessor[] {
     const { kind, replaced, kept, component, records } = succession;
     const isStored = ({ memberId, token }: DepartingNode): boolean =>
@@ -55,10 +55,14 @@ export function predecessorsOf(succession: Succession, cluster: ClusterFacts): P
     const wanted = [...kept, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
     const inferred = recorded
         .filter((node) => !isStored(node) && isDown(node, cluster))
-        .flatMap((node) => infer(node, succession) ?? []);
+        .flatMap((node) => infer(node, succession, isErased(node, cluster)) ?? []);
     return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
-        ({ node }) => !shareAddress(addressesOf(node), wanted),
+        ({ node }) => isErased(node, cluster) || !shareAddress(addressesOf(node), wanted),
     );
+}
+
+function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFacts): boolean {
+    return erasedMembers.some((id) => id === memberIdIn(memberId));
 }
 
 function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
@@ -67,23 +71,24 @@ function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
     return node === undefined || !hasHeartbeat(node, cluster);
 }
 
-function infer(recorded: RecordedNode, succession: Succession): Predecessor | undefined {
+function infer(recorded: RecordedNode, succession: Succession, erased: boolean): Predecessor | undefined {
     const { owner, lifecycle, component, named } = succession;
     // If its own options were never recorded, the successor's are the best evidence of what it inherited.
     const node = { ...recorded, owner: recorded.owner || owner, lifecycle: recorded.lifecycle ?? lifecycle };
     if (partsOf(node.owner).stack !== partsOf(owner).stack) return undefined;
     if (shareAddress(addressesOf(node), named)) return { node, isPermitted: true };
     if (recorded.owner === owner) return { node, isPermitted: succession.isPermitted };
-    return isDropped(recorded, succession) ? { node, isPermitted: component?.isPermitted === true } : undefined;
+    return isGivenUp(recorded, succession, erased) ? { node, isPermitted: component?.isPermitted === true } : undefined;
 }
 
-function isDropped(node: RecordedNode, { kind, component }: Succession): boolean {
+function isGivenUp(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
     const key = component && keyIn(component.prefix, node);
     if (component === undefined || key === undefined) return false;
     // An address that is not known may be this very controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
     const listed = component.hosts.find((one) => one.key === key);
     if (listed === undefined) return true;
+    if (erased) return listed.hasOverrides !== true;
     const isInRun = component.hostsInRun?.some((host) => host === listed.host) ?? true;
     return node.isProgramHost && listed.hasOverrides !== true && isInRun;
 }
@@ -191,5 +196,5 @@ function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts):
 export function permissionAdvice(nodes: readonly DepartingNode[], { named }: Pick<Succession, "named">): string {
     const hosts = nodes.map(({ host }) => host);
     const command = removeUnreachableCommand([...named, ...hosts]);
-    return `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, run \`${command}\`.`;
+    return `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, or if they were erased, run \`${command}\`.`;
 }

@@ -15,8 +15,10 @@ export interface Repair {
     readonly action: RepairAction;
     /** Besides, the Node carries the cordon, or the mark of one, of a removal of ours that did not end. */
     readonly uncordon: boolean;
-    /** The unavailable API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
+    /** The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
     readonly lostServer?: { readonly host: string; readonly port: number };
+    /** The worker is healthy, and the redirect interrupts it. */
+    readonly isPreventive?: true;
     readonly topic?: Topic;
     /** The state may pass within seconds: look again for a bounded time before believing it. */
     readonly lookAgain: boolean;
@@ -48,6 +50,8 @@ export interface RepairSituation {
     readonly targetEtcd?: TargetEtcd | SilentEtcd;
     /** How its workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
+    /** Peer addresses of the controllers that this run is going to remove. */
+    readonly departing?: readonly string[];
     /** Found in the lock: what an earlier holder left unfinished (safety.md 11). */
     readonly record?: OperationRecord;
 }

@@ -1,4 +1,4 @@
-import { memberAt, normalAddress } from "../../model/addresses";
+import { memberAt, normalAddress, shareAddress } from "../../model/addresses";
 import { isDown } from "../state/scenario";
 import type { Scenario } from "../tables/matrix";
 import { isMending } from "../tables/mending";
@@ -6,19 +6,22 @@ import type { Repair, RepairSituation } from "./repair-plan";
 import { usesGoneController } from "./stranded";
 
 /**
- * Extends the repair of a worker that is down and whose kubelet uses an unhealthy or removed controller. Waiting or restarting
- * cannot help such a worker until its kubelet is redirected.
+ * Extends the repair of a worker whose kubelet must use another controller: because the run is going to remove its own (safety.md 20),
+ * or because that one is unhealthy or gone and the worker is down, so that waiting or restarting cannot help.
  */
 export function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
-    const { role, host, cluster } = situation;
+    const { role, host, cluster, apiAccess, departing = [] } = situation;
     const { apiServer = "" } = host;
     const action = repair.action === "nothing" ? "wait-ready" : repair.action;
-    if (role !== "worker" || !isDown(scenario) || !isMending(action) || !URL.canParse(apiServer)) return repair;
+    if (role !== "worker" || !isMending(action) || !URL.canParse(apiServer)) return repair;
 
     const { hostname, port } = new URL(apiServer);
     const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };
     const isUnhealthy = memberAt(cluster.members, lostServer.host)?.health === "unhealthy";
-    if (!isUnhealthy && !usesGoneController(situation)) return repair;
-    const reason = `its kubelet uses the API server ${apiServer}, which is not a healthy controller`;
-    return { ...repair, action, lostServer, drift: [reason, ...repair.drift] };
+    const isLost = isDown(scenario) && (isUnhealthy || usesGoneController(situation));
+    const hasSuccessor = apiAccess === "controllers" && !shareAddress(cluster.helper.addresses, departing);
+    if (!isLost && !(hasSuccessor && shareAddress([lostServer.host], departing))) return repair;
+    const why = isLost ? "is not a healthy controller" : "this run removes";
+    const drift = [`its kubelet uses the API server ${apiServer}, which ${why}`, ...repair.drift];
+    return { ...repair, action, lostServer, drift, ...(!isDown(scenario) && { isPreventive: true }) };
 }

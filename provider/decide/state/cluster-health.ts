@@ -52,13 +52,8 @@ export function topicAmong(problems: readonly Problem[]): Topic | undefined {
 
 /** The advice of all problems, without duplicates. */
 export function adviceAmong(problems: readonly Problem[]): string[] {
-    const all = new Set(problems.flatMap(({ advice }) => advice ?? []));
-    return all.size === 0 ? [] : [...all, DELETES_RUN_LAST];
+    return [...new Set(problems.flatMap(({ advice }) => advice ?? []))];
 }
-
-const DELETES_RUN_LAST =
-    "If the program deletes the broken node, add `--continue-on-error` to one `pulumi up`, then run it again: Pulumi deletes last, " +
-    "and only that flag makes it perform the planned deletes after this error.";
 
 /** What keeps an operation from starting on a cluster. Empty: it is stable. */
 export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {

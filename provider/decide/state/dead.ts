@@ -1,7 +1,9 @@
 import { shareAddress } from "../../model/addresses";
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import { DEAD_AFTER, heartbeatAge } from "../../model/heartbeats";
+import type { HostFacts } from "../../model/host";
 import { nodeNamed } from "../../model/named";
+import { holdsK0s } from "../plans/bootstrap";
 import { type Life, lifeOf, type Traces } from "./alive";
 import type { Exempt } from "./cluster-health";
 
@@ -29,6 +31,12 @@ export function livenessOf(identity: NodeIdentity, cluster: ClusterFacts): Life 
     const { member } = traces;
     if (life.life !== "dead" || member === undefined || heartbeatAge(member, cluster) >= DEAD_AFTER) return life;
     return { life: "undecided", why: `controller ${member.name} renewed its Lease within the last minute` };
+}
+
+/** True if this host has the member's peer address, but neither a k0s service nor k0s data. */
+export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): boolean {
+    // A member without a name has never started, and may be joining right now.
+    return name !== "" && shareAddress(host.addresses, peerHosts) && !holdsK0s(host);
 }
 
 /** True if the node does its job: its etcd member is healthy and its Node is Ready, as far as it has them. */

@@ -17,6 +17,7 @@ import { nodeNamed } from "../../model/named";
 import type { Topic } from "../../model/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
+import { exemptDeparting } from "../../decide/state/departing";
 import { exemptForRepair } from "../../decide/state/dead";
 
 /**
@@ -129,7 +130,7 @@ async function findProblems(
 
 /** The cluster, and what is not to be judged in it: what this operation moves, and what others do. */
 async function look(
-    { cluster, held, inputs, departingNodes }: Operation,
+    { cluster, held, inputs, kind, departures }: Operation,
     exempt: Exempt,
     watch: TransitionWatch,
     deadline: Deadline,
@@ -140,9 +141,9 @@ async function look(
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
     const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
+    const locked = { ...exempt, nodeNames: [...exempt.nodeNames, ...nodeNames] };
     const moving = {
-        ...withNodeTolerance(exempt, inputs),
-        nodeNames: [...exempt.nodeNames, ...nodeNames, ...departingNodes()],
+        ...withNodeTolerance(exemptDeparting(locked, { kind, owner: inputs.owner }, departures(), facts), inputs),
         undecided,
         controlPlaneMoves: controlPlane,
     };

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import type { MkeControlPlaneArgs } from "pulumi-mke";
-import { runCommand } from "../../world/soak/reader";
 import type { ControlPlaneSite } from "./control-plane-site";
 
 interface ControlPlaneCase {
@@ -16,7 +15,7 @@ const PERMITTED = { onUnreachable: "remove-from-cluster" } as const;
 export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
     ...(["in-place", "replace-first"] as const).flatMap((strategy) =>
         (["triggers", "refresh"] as const).map((cause) => ({
-            title: `advises on two wiped controllers at fixed addresses: ${strategy}, ${cause}`,
+            title: `rebuilds two wiped controllers at fixed addresses in one run: ${strategy}, ${cause}`,
             controllers: 5,
             play: (site: ControlPlaneSite) => replaceTwoWiped(site, strategy, cause),
         })),
@@ -156,8 +155,5 @@ async function replaceTwoWiped(
     await site.wait();
     if (cause === "refresh") await site.stack.refresh();
     const args = plane(cause === "triggers" ? wiped : []);
-    const advice = /`(k0s etcd leave [^`]+)`/;
-    const [, commands = ""] = advice.exec(await site.refused(args, advice)) ?? [];
-    for (const command of commands.split(" && ")) sim.world.act(() => runCommand(command, sim, sim.find("c2")));
     await site.converge(args, FIVE);
 }

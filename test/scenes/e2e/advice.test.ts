@@ -59,25 +59,16 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
                 refresh: true,
             });
             await asAdvised(error, async () => {
-                if (edit === "deleting") {
-                    assert.match(error, /If the program deletes the broken node, add `--continue-on-error`/);
-                    await assert.rejects(
-                        outage.up({ controllers, workers }, { continueOnError: true }),
-                        /is not healthy/,
-                    );
-                }
                 await outage.reaches({ controllers, workers });
             });
         });
     }
 
-    it("deletes a broken node that blocks a join, with --continue-on-error", async () => {
+    it("joins a worker beside a broken one that the same run deletes", async () => {
         const outage = await Outage.start(start, { controllers: { a: "c1" }, workers: { x: "w1" }, plain: true });
         outage.scene.sim.find("w1").stopService();
         await outage.scene.sim.pass(300);
-        const edit = { workers: { y: "w2" } };
-        await outage.refuses(edit, /add `--continue-on-error` to one `pulumi up`/);
-        await outage.refuses(edit, /Node w1 is NotReady/, { continueOnError: true });
-        await outage.reaches(edit);
+        await outage.refuses({ workers: { x: "w1", y: "w2" } }, /Node w1 is NotReady/);
+        await outage.reaches({ workers: { y: "w2" } });
     });
 });

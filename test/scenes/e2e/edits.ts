@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { ComponentResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
@@ -13,6 +14,8 @@ export interface Edit {
     readonly plane?: Partial<MkeControlPlaneArgs>;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
     readonly poolName?: string;
+    readonly planeName?: string;
+    readonly planeOpts?: ComponentResourceOptions;
 }
 
 export const RESET = { onDestroy: "reset" } as const;
@@ -29,10 +32,15 @@ export function hostsOf({ sim }: Scene, names: Names): string[] | Record<string,
     return Array.isArray(names) ? addresses.map(([, address]) => address) : Object.fromEntries(addresses);
 }
 
-export function programOf(scene: Scene, { controllers, workers, plane, pool, poolName = "worker" }: Edit): PulumiFn {
+export function programOf(scene: Scene, edit: Edit): PulumiFn {
+    const { controllers, workers, plane, pool, poolName = "worker", planeName = "cp", planeOpts } = edit;
     return () => {
         const shared = sharedInputs(scene);
-        const { cluster } = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(scene, controllers), ...plane });
+        const { cluster } = new MkeControlPlane(
+            planeName,
+            { ...shared, hosts: hostsOf(scene, controllers), ...plane },
+            planeOpts,
+        );
         if (workers !== undefined)
             new MkeWorkerPool(poolName, { ...shared, cluster, hosts: hostsOf(scene, workers), ...pool });
         return Promise.resolve();

@@ -98,7 +98,10 @@ describe("nodes that other operations move", () => {
 
     it("do not count while their removal or rebuild waits for its turn in this process, and do again afterwards", async () => {
         const operation = within(scene({ cluster: notReady(1) }).operation, 0.2);
-        await requireStableCluster({ ...operation, departingNodes: () => ["w1"] }, NO_ONE);
+        await requireStableCluster(
+            { ...operation, departures: () => ({ inFlight: ["w1"], declared: [], named: [] }) },
+            NO_ONE,
+        );
         const left = { ...notReady(1), heartbeats: {} };
         await assert.rejects(
             require_(left, NO_ONE, { kube: { leases: async () => [] } }),

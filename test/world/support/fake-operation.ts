@@ -145,7 +145,7 @@ export function scene(options: SceneOptions = {}): Scene {
         begunBefore: options.begunBefore ?? false,
         takingTurnToDrain: (action) => action({ prove: async () => undefined }),
         whileAway: (action) => action(),
-        departingNodes: () => [],
+        departures: () => ({ inFlight: [], declared: [], named: [] }),
         target: fakeHost(name, calls, {
             facts: hostFacts,
             files,
