@@ -8,6 +8,11 @@ export const FORMS = ["plain", "list", "record"] as const;
 /** A user's program, reduced to what the soak edits. */
 export class Inventory {
     onUnreachable: "fail" | "remove-from-cluster" = "fail";
+    /** Further inputs of the components. */
+    readonly plane: Record<string, unknown> = {};
+    readonly pool: Record<string, unknown> = {};
+    /** Precedes the names of the components. */
+    prefix = "";
     /** Machines by their keys in the program. A key outlives its machine. */
     private readonly slots = new Map<string, string>();
     private keys = 0;
@@ -51,13 +56,15 @@ export class Inventory {
             ];
         }
         const isList = this.form === "list";
-        const plane = new MkeControlPlane("plane", {
+        const plane = new MkeControlPlane(`${this.prefix}plane`, {
             ...shared,
             ...ofController,
+            ...this.plane,
             hosts: isList ? Object.values(controllers) : controllers,
         });
-        const pool = new MkeWorkerPool("pool", {
+        const pool = new MkeWorkerPool(`${this.prefix}pool`, {
             ...shared,
+            ...this.pool,
             cluster: plane.cluster,
             hosts: isList ? Object.values(workers) : workers,
         });

@@ -1,6 +1,7 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|bootstrap|upgrades|slips] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|slips] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { combinedEdits } from "./combined-edits";
 import { EditLife } from "./edits";
 import { runPlanted } from "./planted";
 import { hurryTime } from "./time";
@@ -16,7 +17,13 @@ type Live = (lot: Lot, lives: Lives) => Promise<LifeReport>;
 
 const MODES = new Map<string, Live>([
     ["faults", (lot, lives) => Life.live(lot, lives)],
-    ["edits", (lot, lives) => EditLife.live(lot, lives)],
+    // Every fourth cluster combines edits, and the stride spreads them over the pairs.
+    [
+        "edits",
+        (lot, lives) =>
+            lot.seed % 4 === 0 ? combinedEdits({ ...lot, seed: lot.seed * 11 }, lives) : EditLife.live(lot, lives),
+    ],
+    ["pairs", combinedEdits],
     ["bootstrap", bootstrapLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
     ["slips", (lot, lives) => SlipLife.live(lot, lives)],
