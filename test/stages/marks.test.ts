@@ -146,7 +146,7 @@ describe("the mark on a host", () => {
     it("counts as a change of the host even when writing it fails: it may have arrived", async () => {
         const world = scene({ target: { writeMarker: () => Promise.reject(new Error("connection lost")) } });
         assert.equal(world.operation.progress.hostChanged, false);
-        await assert.rejects(markHost(world.operation, undefined, soon()));
+        await assert.rejects(markHost(world.operation, undefined, soon()), /connection lost/);
         assert.equal(world.operation.progress.hostChanged, true);
     });
 });

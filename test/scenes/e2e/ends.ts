@@ -44,7 +44,7 @@ export async function killed(
         const doomed = engine.processes().filter(({ kind }) => kind === "cli" || whom !== "cli");
         doomed.forEach(endNow);
     });
-    await assert.rejects(action());
+    await assert.rejects(action(), { name: "CommandError" });
     assert.ok(isDone(), "it never came to that moment");
     await allEnded(engine);
 }

@@ -22,7 +22,7 @@ describeEngine("an error that is expected", (start) => {
         const cluster = { controllers: [{ host: sim.find("c1").address }], minControllers: 2 };
         await engine.up(program(["c2"], [], { cluster }));
         engine.output.length = 0;
-        await assert.rejects(engine.up(program([])));
+        await assert.rejects(engine.up(program([])), /minControllers/);
         const summary = summaryOf(engine.output);
         assert.equal(timesIn(summary, "planning the operation on 10.77.0.12: "), 1, summary);
         assert.equal(timesIn(summary, "RefusedError"), 0, summary);
@@ -36,7 +36,7 @@ describeEngine("an error that is expected", (start) => {
         const args = { host: "10.77.0.12", cluster: { controllers: [{ host: "10.77.0.11" }] } };
         const shown = async (program: () => Promise<void>, part: string): Promise<number> => {
             engine.output.length = 0;
-            await assert.rejects(engine.preview(program));
+            await assert.rejects(engine.preview(program), ({ message }: Error) => message.includes(part));
             const summary = summaryOf(engine.output);
             assert.doesNotMatch(summary, /^\s+at |details:|exception/m);
             return timesIn(summary, part);

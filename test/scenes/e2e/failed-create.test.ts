@@ -91,7 +91,7 @@ describeEngine(
             const scene = await start(["c2", "w1"]);
             const { sim, engine, program } = scene;
             for (const name of ["c2", "w1"]) sim.find(name).failing.set("write-file", READ_ONLY);
-            await assert.rejects(engine.up(program(["c2"], ["w1"]), { continueOnError: true }));
+            await assert.rejects(engine.up(program(["c2"], ["w1"]), { continueOnError: true }), new RegExp(READ_ONLY));
             for (const name of ["c2", "w1"]) assert.equal((await engine.outputsOf(name))["status"], "joining", name);
             mend(scene);
             await engine.up(program([], ["w1"]));

@@ -45,7 +45,7 @@ describeEngine("the commands of the guides", (start) => {
         skipWithout(this, "jq");
         const { sim, engine, program } = await start(["w1"]);
         sim.find("w1").failing.set("install-service", "no space left on device");
-        await assert.rejects(engine.up(program([], ["w1"])));
+        await assert.rejects(engine.up(program([], ["w1"])), /no space left on device/);
         const [block = ""] = commandsOf("recovering-a-failed-join.md");
         // The other command reads the journal of a machine that is there.
         const { status, stdout } = await engine.shell(block.replace(/^ssh .*$/m, ""));

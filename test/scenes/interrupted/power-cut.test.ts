@@ -22,7 +22,7 @@ describe("a controller whose power is cut in the middle of its removal", functio
             if (kind === "program" && what === "service" && host === "c3" && !sim.memberNames().includes("c3"))
                 c3.powerOff();
         });
-        await assert.rejects(controller.delete(id, outs));
+        await assert.rejects(controller.delete(id, outs), { name: /^(Connection|Timeout)Error$/ });
         sim.onEvent(undefined);
         assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
         sim.find("w1").powerOff();

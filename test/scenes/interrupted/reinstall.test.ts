@@ -148,6 +148,7 @@ describe("a change of k0s settings", function () {
         const lines = await linesOf(async () => {
             await assert.rejects(
                 world.update("c3", made.id, made.outs, { installFlags: ["--debug"], timeouts: { api: 20 } }),
+                /old settings were restored/,
             );
         });
         assert.ok(
