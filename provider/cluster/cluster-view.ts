@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import type { EtcdMembers } from "../adapters/etcd";
+import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { normalAddress, shareAddress } from "../model/addresses";
 import { before, Deadline } from "../basics/deadline";
@@ -87,7 +88,7 @@ async function see(connection: ClusterConnection, leases: readonly (LeaseObject 
         });
         return new Map(await Promise.all(asked));
     });
-    const [found, { leaderId }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
+    const [found, { leaderId, dbSize }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
         witnesses,
         status,
         members,
@@ -100,6 +101,7 @@ async function see(connection: ClusterConnection, leases: readonly (LeaseObject 
         witnesses: found,
         leaderId,
         alarms,
+        etcdSpace: { size: dbSize, quota: etcdQuotaOf(connection.config) },
         etcdMembers,
         controlNodes: await controlNodes,
         ...(await readUpgrade(connection, await controlNodes)),

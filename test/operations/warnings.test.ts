@@ -38,6 +38,14 @@ describe("refresh and inspect", () => {
         assert.equal(state, "as-described");
         assert.match(warnings.join("\n"), both);
     });
+
+    it("warn before etcd's database reaches its quota", async () => {
+        world = await World.start([]);
+        const c1 = await world.create("c1");
+        world.sim.cluster.etcd.dbSize = 1700 * 1024 ** 2;
+        const log = await linesOf(() => world.refresh("c1", c1));
+        assert.match(log.join("\n"), /warning: etcd's database uses 1700 MiB of its 2048 MiB quota/);
+    });
 });
 
 describe("the advice of an error", () => {

@@ -124,7 +124,7 @@ class EtcdClient implements Etcd {
     }
 
     async status(): ReturnType<Etcd["status"]> {
-        const { header, leader, isLearner, version } = await this.call("status", () =>
+        const { header, leader, isLearner, version, dbSize } = await this.call("status", () =>
             this.client.maintenance.status(),
         );
         const leaderId = BigInt(leader);
@@ -134,6 +134,7 @@ class EtcdClient implements Etcd {
             leaderId: leaderId === 0n ? undefined : leaderId,
             learner: isLearner,
             version,
+            dbSize: Number(dbSize),
         };
     }
 

@@ -9,6 +9,8 @@ export interface Etcd {
         readonly leaderId: bigint | undefined;
         readonly learner: boolean;
         readonly version: string;
+        /** Bytes on disk, which is what the quota limits. */
+        readonly dbSize: number;
     }>;
     /** In words, e.g. `NOSPACE on 2f3a…`. */
     alarms(): Promise<readonly string[]>;

@@ -1,18 +1,30 @@
 import { RENEW_CERTIFICATES } from "../../basics/certificate-dates";
-import { FREE_ETCD_SPACE } from "../../basics/etcd-space";
+import { AVOID_FULL_ETCD, FREE_ETCD_SPACE } from "../../basics/etcd-space";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 
 /** Milliseconds before their expiry from which certificates are reported. */
 const CERTIFICATE_NOTICE = 30 * 24 * 3_600_000;
+/** Share of its quota from which etcd's database is reported. */
+const SPACE_NOTICE = 0.8;
+const MIB = 1024 ** 2;
 
 /** Conditions that will make operations fail. They are not drift, because no update repairs them. */
 export function warningsFor(
     host: Pick<HostFacts, "certificatesExpire"> | undefined,
-    { alarms, now }: Pick<ClusterFacts, "alarms" | "now">,
+    { alarms, etcdSpace, now }: Pick<ClusterFacts, "alarms" | "etcdSpace" | "now">,
 ): string[] {
     const isFull = alarms.some((alarm) => alarm.startsWith("NOSPACE"));
-    return [...certificateWarnings(host?.certificatesExpire, now), ...(isFull ? [FREE_ETCD_SPACE] : [])];
+    return [
+        ...certificateWarnings(host?.certificatesExpire, now),
+        ...(isFull ? [FREE_ETCD_SPACE] : spaceWarnings(etcdSpace)),
+    ];
+}
+
+function spaceWarnings(space: ClusterFacts["etcdSpace"]): string[] {
+    if (space === undefined || space.size < space.quota * SPACE_NOTICE) return [];
+    const [size, quota] = [space.size, space.quota].map((bytes) => Math.round(bytes / MIB));
+    return [`etcd's database uses ${size} MiB of its ${quota} MiB quota. ${AVOID_FULL_ETCD}`];
 }
 
 function certificateWarnings(expiry: number | undefined, now: number): string[] {

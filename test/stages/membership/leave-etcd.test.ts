@@ -304,7 +304,7 @@ describe("moving etcd leadership", () => {
                 looks += 1;
                 if (looks > 3) throw enough;
                 const { clusterId, memberId: own, leaderId: leader } = world.etcd;
-                return { clusterId, memberId: own, leaderId: leader, learner: false, version: "3.6" };
+                return { clusterId, memberId: own, leaderId: leader, learner: false, version: "3.6", dbSize: 0 };
             };
             const world: Scene = scene({ cluster: leading, etcd: { status } });
             await assert.rejects(

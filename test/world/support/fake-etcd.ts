@@ -17,7 +17,7 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, answers: 
         members: async () => ({ clusterId: state.clusterId, members: state.members }),
         status: async () => {
             const { memberId, clusterId, leaderId } = state;
-            return { memberId, clusterId, leaderId, learner: false, version: "3.6.14" };
+            return { memberId, clusterId, leaderId, learner: false, version: "3.6.14", dbSize: 3_000_000 };
         },
         alarms: async () => [],
         removeMember: async (id) => {

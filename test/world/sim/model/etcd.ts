@@ -40,6 +40,7 @@ export class EtcdCluster {
     leaderId: bigint | undefined;
     /** Simulated seconds that each request takes. */
     slowness = 0;
+    dbSize = 3_000_000;
     alarms: { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" }[] = [];
     private readonly list = new Map<bigint, EtcdMember>();
     private readonly processes = new Map<bigint, EtcdProcess>();

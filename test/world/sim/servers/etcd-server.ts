@@ -139,7 +139,7 @@ const MAINTENANCE: Readonly<Record<string, Handler>> = {
         leader: (seat.cluster.etcd.leaderId ?? 0n).toString(),
         raftTerm: seat.cluster.etcd.term,
         isLearner: seat.member.learner,
-        dbSize: 3_000_000,
+        dbSize: seat.cluster.etcd.dbSize,
     }),
     alarm: async (seat) => {
         await voterCommits(seat);
