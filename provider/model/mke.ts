@@ -22,6 +22,8 @@ export interface MkeConfigObject {
     readonly imageRegistry: ImageRegistry | undefined;
     /** `spec.cloudProvider.enabled`. */
     readonly cloudProvider: boolean;
+    /** `spec.providerSpecs.k0sProviderSpecs.k0sDataDir`, which applies to all roles. */
+    readonly dataDir?: string;
     /** `spec.kubelet`, if present. Each of `extraArgs` has the form `--name=value`. */
     readonly kubelet?: { readonly rootDir: string | undefined; readonly extraArgs: readonly string[] };
     /** Fields of the status that say which generation and version were carried out, where there are any. */

@@ -8,6 +8,7 @@ import { runningDirectories } from "../decide/host/directories";
 import { inputsOnHost, withDirectories, withInstallPath } from "../decide/host/layout";
 import type { MkeDefaults } from "../decide/mke/node-defaults";
 import { isOtherMachine } from "../decide/state/identity";
+import { hasK0sData } from "../decide/state/scenario";
 import { directory, labelValue } from "../inputs/kubernetes-text";
 import type { Directories, HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
@@ -47,7 +48,7 @@ export async function followLayout(
     return isDeepStrictEqual(paths, expectedPaths(node)) ? first : target.probe(paths, deadline);
 }
 
-/** For a join only: probes MKE's kubelet directory on a host without k0s. A removal must never assume that directory. */
+/** For a join only: probes MKE's directories on a host without k0s. A removal must never assume these directories. */
 export async function followMkeLayout(
     target: HostView,
     context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,
@@ -57,11 +58,15 @@ export async function followMkeLayout(
     const inputs = inputsOnHost(context.inputs, host);
     const defaults = await readMkeDefaults({ ...context, inputs });
     if (defaults === undefined) return host;
-    requireValid(defaults, inputs);
-    const { kubeletRootDir } = defaults;
-    return kubeletRootDir === undefined
+    // Data in the default directory must stay visible to the decision.
+    const found = defined({
+        dataDir: hasK0sData(host) ? undefined : defaults.dataDir,
+        kubeletRootDir: defaults.kubeletRootDir,
+    });
+    requireValid(defaults, { ...inputs, ...found });
+    return Object.keys(found).length === 0
         ? host
-        : target.probe(probePaths({ ...inputs, kubeletRootDir }), commandDeadline());
+        : target.probe(probePaths({ ...inputs, ...found }), commandDeadline());
 }
 
 /** A reset empties discovered directories too, so they must satisfy the rules for the inputs. */
@@ -80,6 +85,7 @@ function rootProblem({ dataDir, kubeletRootDir }: Directories): string | undefin
 function requireValid({ kubeletRootDir, kubeletArgs, labels }: MkeDefaults, { host, dataDir }: NodeInputs): void {
     const spaces = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
     const checks = [
+        ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", directory(dataDir)],
         ["spec.kubelet.kubeletRootDir", "kubeletRootDir", rootProblem({ dataDir, kubeletRootDir })],
         ["spec.kubelet.extraArgs", "installFlags", spaces],
         ...Object.entries(labels).map(([key, value]) => ["spec.version", `labels["${key}"]`, labelValue(value)]),

@@ -64,6 +64,20 @@ describe("node settings that the program does not specify", () => {
             assert.doesNotMatch(log, /lacks MKE/);
         });
 
+        it("installs a new node in MkeConfig's data directory and removes it from there, but moves no existing node", async () => {
+            mke.edit((spec) => void (spec["providerSpecs"] = { k0sProviderSpecs: { k0sDataDir: "/data/k0s/" } }));
+            await assertStable("w1", await create("w1"));
+            const { id, outs } = await create("w2");
+            await assertStable("w2", { id, outs });
+            assert.deepEqual([flags("w1", "data-dir"), flags("w2", "data-dir")], [["/var/lib/k0s"], ["/data/k0s"]]);
+            assert.ok(sim.find("w2").files.exists("/data/k0s/kubelet.conf"));
+            await worker.delete(id, outs);
+            assert.ok(!sim.find("w2").files.exists("/data/k0s/kubelet.conf"));
+
+            await create("w2", { files: { "/var/lib/k0s/images/bundle.tar": { content: "images" } } });
+            assert.deepEqual(flags("w2", "data-dir"), ["/var/lib/k0s"]);
+        });
+
         it("prefers the program's values", async () => {
             setKubelet({ kubeletRootDir: KUBELET_ROOT, extraArgs: { "event-qps": "50", v: "2" } });
             await create("w2", {
@@ -82,6 +96,8 @@ describe("node settings that the program does not specify", () => {
             await assert.rejects(create("w2"), /spec.kubelet.kubeletRootDir must not be \/var\/lib/);
             setKubelet({ extraArgs: { v: "2 --root-dir=/" } });
             await assert.rejects(create("w2"), /extraArgs must not contain whitespace/);
+            mke.edit((spec) => void (spec["providerSpecs"] = { k0sProviderSpecs: { k0sDataDir: "/var/lib" } }));
+            await assert.rejects(create("w2"), /k0sDataDir must not be \/var\/lib/);
             assert.equal(sim.find("w2").files.exists("/etc/pulumi-mke"), false);
         });
 
@@ -127,6 +143,14 @@ describe("node settings that the program does not specify", () => {
         cluster.store.delete(RESOURCES.configMaps, "worker-config-mke-default-worker-1.36", "kube-system");
         await create("w2");
         assert.deepEqual(flags("w2", "profile"), [undefined]);
+    });
+
+    it("gives a new MKE node the helper's data directory if MkeConfig has none, unless the program has its own", async () => {
+        const cluster = sim.bootstrapController("c1", {}, { flags: ["--data-dir=/srv/k0s"] });
+        new SimMke(cluster, [hostEntry(sim.find("c1").address)]);
+        await create("c2");
+        await create("w1", { dataDir: "/mnt/k0s" });
+        assert.deepEqual([flags("c2", "data-dir"), flags("w1", "data-dir")], [["/srv/k0s"], ["/mnt/k0s"]]);
     });
 
     it("discovers the data directory of plain k0s, down to the last controller", async () => {

@@ -1,3 +1,4 @@
+import { defined } from "../../basics/defined";
 import type { V1Deployment, V1StatefulSet } from "@kubernetes/client-node" with { "resolution-mode": "import" };
 import type { MkeKube } from ".";
 import type {
@@ -123,6 +124,7 @@ function parseConfig(json: unknown): MkeConfigObject {
                       credentialsSecretName: image.text("credentialsSecretName") || undefined,
                   },
         cloudProvider: spec.inner("cloudProvider").flag("enabled") === true,
+        ...defined({ dataDir: directoryIn(spec.inner("providerSpecs").inner("k0sProviderSpecs"), "k0sDataDir") }),
         ...(spec.has("kubelet") && { kubelet: parseKubelet(spec.inner("kubelet")) }),
         observedGeneration: integer(status["observedGeneration"]),
         appliedVersion: text(status["version"]) ?? text(status["currentVersion"]) ?? text(status["appliedVersion"]),
@@ -131,9 +133,13 @@ function parseConfig(json: unknown): MkeConfigObject {
     };
 }
 
+function directoryIn(fields: Fields, name: string): string | undefined {
+    return fields.text(name)?.replace(/(?<=.)\/$/, "") || undefined;
+}
+
 function parseKubelet(kubelet: Fields): NonNullable<MkeConfigObject["kubelet"]> {
     return {
-        rootDir: kubelet.text("kubeletRootDir")?.replace(/(?<=.)\/$/, "") || undefined,
+        rootDir: directoryIn(kubelet, "kubeletRootDir"),
         extraArgs: kubelet.scalars("extraArgs").map(([name, value]) => `--${name.replace(/^--/, "")}=${value}`),
     };
 }

@@ -4,7 +4,7 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
-import { runningDirectories } from "../host/directories";
+import { DATA_DIR, runningDirectories } from "../host/directories";
 import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
 import { unitOf } from "../state/scenario";
 
@@ -14,12 +14,14 @@ export interface MkeFacts {
     readonly config: MkeConfigObject;
     /** Arguments of the helper controller's k0s service. */
     readonly helperArgs: readonly string[];
+    readonly helperDataDir: string;
     /** The cluster has the role's default worker profile. A kubelet never starts with a missing one. */
     readonly hasProfile: boolean;
 }
 
 /** Only what the program leaves unspecified. */
 export interface MkeDefaults {
+    readonly dataDir: string | undefined;
     readonly kubeletRootDir: string | undefined;
     readonly profile: string | undefined;
     readonly kubeletArgs: readonly string[];
@@ -36,7 +38,10 @@ export function usesMkeProfile(controllerArgs: readonly string[]): boolean {
     return flagValue(controllerArgs, PROFILE) === defaultProfile("controller+worker");
 }
 
-export function mkeDefaults(inputs: NodeInputs, { config, helperArgs, hasProfile }: MkeFacts): MkeDefaults {
+export function mkeDefaults(
+    inputs: NodeInputs,
+    { config, helperArgs, helperDataDir, hasProfile }: MkeFacts,
+): MkeDefaults {
     const { role, installFlags, labels } = inputs;
     const { version, kubelet } = config;
     const specified = [
@@ -47,7 +52,12 @@ export function mkeDefaults(inputs: NodeInputs, { config, helperArgs, hasProfile
     // Not every MkeConfig has the field; all nodes of a cluster share the directory.
     const rootDir = kubelet?.rootDir ?? flagValue(helperArgs, "--kubelet-root-dir");
     const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
+    // k0s would not find an image bundle or a manifest that the program puts into the default directory.
+    const isPinned =
+        inputs.dataDir !== DATA_DIR || Object.keys(inputs.files).some((path) => path.startsWith(`${DATA_DIR}/`));
+    const dataDir = config.dataDir ?? helperDataDir;
     return {
+        dataDir: isPinned || dataDir === DATA_DIR ? undefined : dataDir,
         kubeletRootDir: inputs.kubeletRootDir === undefined ? rootDir : undefined,
         profile: hasProfile && !namesIn(installFlags).includes(PROFILE) ? defaultProfile(role) : undefined,
         kubeletArgs: (kubelet?.extraArgs ?? []).filter((arg) => !specified.includes(splitFlag(arg).name)),

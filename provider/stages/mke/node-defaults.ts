@@ -23,11 +23,11 @@ export async function readMkeDefaults(context: Context, read = readFacts): Promi
 async function readFacts({ inputs, cluster: { kube, helperFacts } }: Context): Promise<MkeFacts | undefined> {
     const config = await kube.mke.config();
     if (config === undefined) return undefined;
-    const { args: helperArgs = [], k0sVersion } = helperFacts;
+    const { args: helperArgs = [], k0sVersion, dataDir: helperDataDir } = helperFacts;
     const hasProfile =
         usesMkeProfile(helperArgs) ||
         (await kube.mke.workerConfig(defaultProfile(inputs.role), k0sVersion)) !== undefined;
-    return { config, helperArgs, hasProfile };
+    return { config, helperArgs, helperDataDir, hasProfile };
 }
 
 /** MkeConfig lists every host, so reading it for each node would make a refresh quadratic. */
