@@ -16,6 +16,10 @@ export const kubeconfig: Command = (program, terminal, does) =>
                 .options(FILE_OPTIONS)
                 .option("to", { type: "string", describe: "File to create or overwrite, with mode 0600" })
                 .option("server", { type: "string", describe: "URL of the API server" })
+                .option("tls-server-name", {
+                    type: "string",
+                    describe: "Name to verify the server's certificate against",
+                })
                 .option("user", {
                     type: "string",
                     describe: "User whose certificate getKubeconfig has issued (default: admin)",
@@ -30,12 +34,12 @@ export const kubeconfig: Command = (program, terminal, does) =>
                     type: "number",
                     describe: "Lifetime in hours that the user's certificate was issued with",
                 }),
-        ({ file, to, server, user, group: groups, expiresAfter, ...flags }) => {
+        ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
             const write = async (): Promise<typeof EXIT.fine> => {
                 const given = {
                     ...clusterOf(await subjectsIn(file, terminal, flags)),
                     groups,
-                    ...defined({ server, user, expiresAfter }),
+                    ...defined({ server, tlsServerName, user, expiresAfter }),
                 };
                 const text = await kubeconfigOf(kubeconfigInputs(given), { name: "kubeconfig", onlyLook: true });
                 if (text === undefined) throw notMade(user ?? "");

@@ -29,10 +29,15 @@ export interface GetClusterArgs extends LookArgs {
 
 export interface GetKubeconfigArgs extends LookArgs {
     /**
-     * URL of the API server, `https://api.example.com:6443`; its name must be in the server's certificate (`spec.api.sans`).
-     * Default: the cluster's external address, else the first of `cluster.controllers`.
+     * URL of the API server, `https://api.example.com:6443`; its name must be in the server's certificate (`spec.api.sans`),
+     * unless `tlsServerName` is set. Default: the cluster's external address, else the first of `cluster.controllers`.
      */
     server?: pulumi.Input<string>;
+    /**
+     * Name to verify the API server's certificate against (`tls-server-name`), if the certificate does not name the server.
+     * Every controller's certificate names `kubernetes`. Setting it changes the kubeconfig. Default: the server's name.
+     */
+    tlsServerName?: pulumi.Input<string>;
     /**
      * Point at the first usable controller if the first of `cluster.controllers` is not usable. The kubeconfig then changes, so
      * set `clusterIdentifier` on the Kubernetes provider first, or it can replace everything it deployed. Has no effect with

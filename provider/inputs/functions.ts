@@ -1,4 +1,5 @@
 import { InputError } from "../basics/errors";
+import { DNS_NAME } from "../model/addresses";
 import { type Bag, bagOf, isBag } from "../model/bag";
 import type { ClusterInputs } from "../model/inputs";
 import { checkedBy } from "./check";
@@ -17,6 +18,7 @@ export interface LookInputs {
 export interface KubeconfigInputs extends LookInputs {
     /** URL. */
     readonly server?: string;
+    readonly tlsServerName?: string;
     /** Point at the first usable controller instead of the first listed one. */
     readonly failover: boolean;
     /** Absent: the admin. */
@@ -49,6 +51,7 @@ const SHAPES = {
     getKubeconfig: object({
         ...look,
         server: { shape: text(server) },
+        tlsServerName: { shape: text(serverName) },
         failover: { shape: bool, fallback: false },
         user: { shape: text(subject) },
         groups: { shape: list(text(group)), fallback: [] },
@@ -89,6 +92,10 @@ function withLoginBeside(given: Bag): Bag {
 function server(value: string): string | undefined {
     const isUrl = URL.canParse(value) && new URL(value).protocol === "https:";
     return isUrl ? undefined : `must be a URL such as https://api.example.com:6443, got ${quote(value)}`;
+}
+
+function serverName(value: string): string | undefined {
+    return DNS_NAME.test(value) ? undefined : `must be a DNS name such as kubernetes, got ${quote(value)}`;
 }
 
 function subject(value: string): string | undefined {

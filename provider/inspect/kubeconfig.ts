@@ -1,7 +1,12 @@
+import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import { apiAccessOf, apiServerOf } from "../adapters/k0s/api-address";
+import { sansFor, sansIn } from "../adapters/k0s/host-sans";
 import { kubeconfigText } from "../adapters/kube/kubeconfig";
+import { serverNameOf } from "../adapters/ssh/server-name";
+import type { Deadline } from "../basics/deadline";
 import { prefixedLog } from "../basics/log";
-import { withPort } from "../model/addresses";
+import { shareAddress, withPort } from "../model/addresses";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/functions";
 import { credentialsFor } from "./credentials";
@@ -18,11 +23,12 @@ export function kubeconfigOf(
     return throughCluster(inputs, asker, async (cluster, deadline) => {
         const credentials = await credentialsFor(cluster, inputs, { onlyLook: asker.onlyLook, deadline });
         if (credentials === undefined) return undefined;
-        const { server, warning } = chooseServer(cluster, inputs);
+        const { server, warning } = await chooseServer(cluster, inputs, deadline);
         if (warning !== undefined) prefixedLog(asker.name, asker.warn ?? asker.tell).line(warning, "quiet");
         return kubeconfigText({
             ...credentials,
             server,
+            tlsServerName: inputs.tlsServerName,
             cluster: `mke-${cluster.helperFacts.clusterId}`,
             user: inputs.user ?? "admin",
         });
@@ -32,24 +38,53 @@ export function kubeconfigOf(
 interface ServerChoice {
     /** URL. */
     readonly server: string;
-    readonly warning?: string;
+    readonly warning?: string | undefined;
 }
 
 /**
  * `server`, else the external address, else the first listed controller. Controllers are tried in order, so any other helper
  * means that the first was skipped. Only `failover` then changes the server: a new text can replace a Kubernetes provider.
  */
-function chooseServer({ config, apiPort, helper }: ClusterConnection, inputs: KubeconfigInputs): ServerChoice {
+async function chooseServer(
+    cluster: ClusterConnection,
+    inputs: KubeconfigInputs,
+    deadline: Deadline,
+): Promise<ServerChoice> {
+    const { config, apiPort, helper } = cluster;
     if (inputs.server !== undefined) return { server: inputs.server };
-    const [first] = inputs.cluster.controllers;
+    const { controllers } = inputs.cluster;
+    const [first] = controllers;
     if (apiAccessOf(config) === "external" || first === undefined)
         return { server: `https://${withPort(apiServerOf(config, ""))}` };
-    const host = inputs.failover ? helper.address : first.host;
-    const server = `https://${withPort({ host, port: apiPort })}`;
-    if (host === helper.address) return { server };
+    const { host, connection } = controllers.find((one) => inputs.failover && one.host === helper.address) ?? first;
+    // A name in the certificate may work through a proxy, even if it does not resolve here.
+    const name = shareAddress([host], sansIn(config)) ? host : await serverNameOf(host, connection, deadline);
+    const server = `https://${withPort({ host: name, port: apiPort })}`;
+    if (host === helper.address)
+        return {
+            server,
+            warning: inputs.tlsServerName === undefined ? await tlsWarning(cluster, name, deadline) : undefined,
+        };
     const warning =
         `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail. ` +
         `To use ${helper.address} instead, set \`failover\` (\`kubeconfigFailover\` on MkeControlPlane) or \`server\`. ` +
         "Set `clusterIdentifier` on a Kubernetes provider first, or a changed kubeconfig can replace everything it deployed.";
     return { server, warning };
+}
+
+/** Only warns, because a controller gets a new certificate only when k0s restarts. */
+async function tlsWarning(
+    { helper, helperFacts }: ClusterConnection,
+    name: string,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    const [san] = sansFor(name, helperFacts.addresses);
+    const pem = san && (await helper.readFile(`${helperFacts.dataDir}/pki/server.crt`, deadline));
+    if (!san || !pem) return undefined;
+    const certificate = new X509Certificate(pem);
+    if ((isIP(san) === 0 ? certificate.checkHost(san) : certificate.checkIP(san)) !== undefined) return undefined;
+    return (
+        `the API server's certificate does not name ${name}, so the kubeconfig will fail TLS verification. Set ` +
+        '`tlsServerName: "kubernetes"` (`kubeconfigTlsServerName` on MkeControlPlane, `--tls-server-name` on the command line).'
+    );
 }

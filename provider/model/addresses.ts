@@ -6,6 +6,9 @@ interface Addressed {
     readonly addresses: readonly string[];
 }
 
+/** As k0s accepts it in a certificate, with underscores. */
+export const DNS_NAME = /^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/;
+
 /** fe80::/10 */
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 

@@ -4,7 +4,7 @@ import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { Dependents } from "../dependents";
-import { getKubeconfigOutput } from "../functions";
+import { type GetKubeconfigArgs, getKubeconfigOutput } from "../functions";
 import { declareIntent, declareTicket } from "../intent";
 import { refuseSkippedRemoval } from "../options";
 import { sdk } from "../program-sdk";
@@ -60,6 +60,11 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
      * cluster has an external address. Default `false`, which only warns.
      */
     kubeconfigFailover?: pulumi.Input<boolean>;
+    /**
+     * Name that `kubeconfig` verifies the API server's certificate against. Set it to `kubernetes` if an existing controller's
+     * certificate does not name its `host`; no controller restarts. Setting it changes the kubeconfig. Default: the server's name.
+     */
+    kubeconfigTlsServerName?: pulumi.Input<string>;
 }
 
 /** The controllers of a cluster, added, replaced and removed in an order that preserves etcd quorum. */
@@ -72,7 +77,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
     readonly members: pulumi.Output<Readonly<Record<string, string>>>;
     /** Drift of all nodes: one sentence per difference, prefixed with the Node name. */
     readonly drift: pulumi.Output<readonly string[]>;
-    private readonly failover: pulumi.Input<boolean> | undefined;
+    private readonly kubeconfigArgs: Pick<GetKubeconfigArgs, "failover" | "tlsServerName">;
     private admin?: pulumi.Output<string>;
 
     constructor(name: string, args: MkeControlPlaneArgs, opts?: pulumi.ComponentResourceOptions) {
@@ -88,12 +93,13 @@ export class MkeControlPlane extends sdk.ComponentResource {
             strategy,
             onDestroy,
             bootstrap = false,
-            kubeconfigFailover,
+            kubeconfigFailover: failover,
+            kubeconfigTlsServerName: tlsServerName,
             cluster: _,
             ...shared
         } = args;
         requireBoolean(name, bootstrap);
-        this.failover = kubeconfigFailover;
+        this.kubeconfigArgs = defined({ failover, tlsServerName });
         const inPlace = strategy === "in-place";
         const nodes = new Map<string, MkeControllerNode>();
         // In place they are a chain; else all wait for the first, which is the last to go.
@@ -157,7 +163,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
      * that the provider deployed.
      */
     get kubeconfig(): pulumi.Output<string> {
-        return (this.admin ??= getKubeconfigOutput({ cluster: this.cluster, ...defined({ failover: this.failover }) }));
+        return (this.admin ??= getKubeconfigOutput({ cluster: this.cluster, ...this.kubeconfigArgs }));
     }
 }
 

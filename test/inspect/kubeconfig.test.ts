@@ -53,6 +53,39 @@ describe("a kubeconfig of a cluster", () => {
         }
     });
 
+    it("passes TLS verification at an address that no certificate names only with tlsServerName", async () => {
+        const nat = createServer((socket) => sim.world.servers.api(sim.find("c1"), socket));
+        await new Promise<void>((resolve) => nat.listen(0, "127.0.0.2", resolve));
+        const server = `https://127.0.0.2:${(nat.address() as AddressInfo).port}`;
+        const { CoreV1Api, KubeConfig } = await import("@kubernetes/client-node");
+        const listNodes = async (more: Bag): Promise<number> => {
+            const config = new KubeConfig();
+            config.loadFromString((await find({ server, ...more })) ?? "");
+            return (await config.makeApiClient(CoreV1Api).listNode()).items.length;
+        };
+        try {
+            await assert.rejects(listNodes({}), /does not match certificate's altnames/);
+            assert.equal(await listNodes({ tlsServerName: "kubernetes" }), 2);
+            assert.doesNotMatch((await find({ server })) ?? "", /tls-server-name/);
+        } finally {
+            nat.close();
+        }
+    });
+
+    it("warns if the controller's certificate does not name its host, and keeps the server", async () => {
+        const ask = async (host: string, more: Bag = {}): Promise<unknown[]> => {
+            sim.world.network.names.set(host, [sim.find("c1").address]);
+            const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
+            let warning = "";
+            const asker = { name: "test", tell: () => undefined, warn: (line: string) => void (warning = line) };
+            const text = await kubeconfigOf(kubeconfigInputs(given), { ...asker, onlyLook: true });
+            return [serverIn(text), /does not name c1\.test.*tlsServerName/.test(warning) || warning];
+        };
+        assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);
+        assert.deepEqual(await ask("c1.test", { tlsServerName: "kubernetes" }), ["https://c1.test:6443", ""]);
+        assert.deepEqual(await ask("kubernetes.default.svc"), ["https://kubernetes.default.svc:6443", ""]);
+    });
+
     it("has the same text after a restart of k0s, which gives the admin another certificate, and from another controller", async () => {
         const text = await find();
         const { ca, kubelet } = sim.cluster.pki;

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { promises as dns } from "node:dns";
+import { mock } from "node:test";
 import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { check } from "../../provider/inputs/check";
+import { kubeconfigInputs, kubeconfigOf } from "../../provider/inspect";
 import type { Bag } from "../../provider/model/bag";
 import { startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
@@ -43,6 +46,7 @@ describe("a node with connection.openSsh", () => {
         newRun();
         const sim = await startSimulation({ speed: 30 });
         const config = new TestSshConfig();
+        const lookup = mock.method(dns, "lookup", () => Promise.reject(new Error("ENOTFOUND")));
         try {
             const lines: string[] = [];
             for (const index of [1, 2]) {
@@ -60,11 +64,19 @@ describe("a node with connection.openSsh", () => {
             const { id, outs } = await created(controller, { host: "node_2", connection, cluster, owner: "o/p/s/c2" });
             assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
             assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
+            const server = async (): Promise<string | undefined> => {
+                const asker = { name: "test", tell: () => undefined, onlyLook: true };
+                return /server: (.*)/.exec((await kubeconfigOf(kubeconfigInputs({ cluster }), asker)) ?? "")?.[1];
+            };
+            assert.equal(await server(), "https://127.0.0.1:6443");
+            lookup.mock.mockImplementation(() => Promise.resolve({ address: "10.77.0.11", family: 4 }) as never);
+            assert.equal(await server(), "https://node_1:6443", "an alias that resolves may be in use");
             assert.equal((await controller.read(id, outs)).props?.["status"], "ready");
             await controller.delete(id, outs);
             assert.deepEqual(sim.memberNames(), ["c1"]);
             sim.assertInvariants();
         } finally {
+            lookup.mock.restore();
             closeAll();
             newRun();
             config.remove();

@@ -4,6 +4,8 @@ import type { ClientCertificate } from "./index";
 export interface KubeconfigParts extends ClientCertificate {
     /** `https://…`. */
     readonly server: string;
+    /** The name that clients verify the server's certificate against; default: the one in `server`. */
+    readonly tlsServerName?: string | undefined;
     /** PEM. */
     readonly ca: string;
     /** What the entries are called; unlike in other clusters, so that files can be merged. */
@@ -12,12 +14,13 @@ export interface KubeconfigParts extends ClientCertificate {
 }
 
 /** The text of a kubeconfig (secret) with all certificates in it: the same for the same parts. */
-export function kubeconfigText({ server, ca, cert, key, cluster, user }: KubeconfigParts): string {
+export function kubeconfigText({ server, tlsServerName, ca, cert, key, cluster, user }: KubeconfigParts): string {
+    const endpoint = { server, "certificate-authority-data": base64(ca), "tls-server-name": tlsServerName };
     const context = `${user}@${cluster}`;
     const config = {
         apiVersion: "v1",
         kind: "Config",
-        clusters: [{ name: cluster, cluster: { server, "certificate-authority-data": base64(ca) } }],
+        clusters: [{ name: cluster, cluster: endpoint }],
         users: [{ name: context, user: { "client-certificate-data": base64(cert), "client-key-data": base64(key) } }],
         contexts: [{ name: context, context: { cluster, user: context } }],
         "current-context": context,

@@ -163,19 +163,22 @@ describe("a control plane", () => {
         assert.equal(await pulumi.isSecret(plane.kubeconfig), true);
     });
 
-    it("passes kubeconfigFailover to getKubeconfig and not to its nodes", async () => {
+    it("passes its kubeconfig inputs to getKubeconfig and not to its nodes", async () => {
         const nodeInputs: string[] = [];
         const mocks: pulumi.runtime.Mocks = {
             newResource: ({ name, inputs }) => {
                 nodeInputs.push(...Object.keys(inputs as object));
                 return { id: name, state: inputs as object };
             },
-            call: ({ inputs }) => ({ kubeconfig: String((inputs as { failover?: boolean }).failover) }),
+            call: ({ inputs }) => {
+                const { failover, tlsServerName } = inputs as { failover?: boolean; tlsServerName?: string };
+                return { kubeconfig: `${failover} ${tlsServerName}` };
+            },
         };
         void pulumi.runtime.setMocks(mocks, "mke", "test", false);
-        const plane = await made({ hosts: HOSTS, kubeconfigFailover: true });
-        assert.equal(await known(plane.kubeconfig), "true");
-        assert.ok(nodeInputs.includes("host") && !nodeInputs.includes("kubeconfigFailover"));
+        const plane = await made({ hosts: HOSTS, kubeconfigFailover: true, kubeconfigTlsServerName: "kubernetes" });
+        assert.equal(await known(plane.kubeconfig), "true kubernetes");
+        assert.ok(nodeInputs.includes("host") && !nodeInputs.some((name) => name.startsWith("kubeconfig")));
         const invalid = { hosts: HOSTS, kubeconfigFailover: "yes" as never };
         assert.throws(() => new MkeControlPlane("d", invalid), /`kubeconfigFailover` must be/);
     });

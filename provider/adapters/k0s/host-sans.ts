@@ -1,0 +1,46 @@
+/** Entries of `spec.api.sans` that belong to one controller. An annotation in its k0s.yaml tells them from the cluster's. */
+import { isIP } from "node:net";
+import { DNS_NAME, normalAddress, shareAddress } from "../../model/addresses";
+import { textOf } from "../../model/bag";
+import { type Tree, treeOf } from "../tree";
+
+const ANNOTATION = "pulumi-mke/host-sans";
+/** In every certificate. */
+const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
+
+/** The entry that a host needs to be reached as `name`, if any: k0s adds the addresses of its interfaces itself. */
+export function sansFor(name: string, addresses: readonly string[]): string[] {
+    const san = normalAddress(name);
+    // k0s does not start with any other entry.
+    const isValid = isIP(san) !== 0 || DNS_NAME.test(san);
+    return isValid && !shareAddress([san], [...addresses, ...LOOPBACK]) ? [san] : [];
+}
+
+export function sansIn(config: unknown): string[] {
+    const { sans } = treeOf(treeOf(treeOf(config)["spec"])["api"]);
+    return Array.isArray(sans) ? sans.map(textOf) : [];
+}
+
+export function hostSansIn(config: Tree): string[] {
+    const marked = treeOf(treeOf(config["metadata"])["annotations"])[ANNOTATION];
+    return typeof marked === "string" ? sansIn(config).filter((san) => marked.split(",").includes(san)) : [];
+}
+
+/** Replaces the host's own entries. A name that the cluster lists anyway remains the cluster's. */
+export function withHostSans(config: Tree, names: readonly string[]): Tree {
+    const before = hostSansIn(config);
+    const shared = sansIn(config).filter((san) => !before.includes(san));
+    const own = names.filter((name) => !shareAddress([name], shared));
+    if (before.length + own.length === 0) return config;
+    const sans = [...shared, ...own];
+    const listed = withValue(config, ["spec", "api", "sans"], sans.length === 0 ? undefined : sans);
+    return withValue(listed, ["metadata", "annotations", ANNOTATION], own.join(",") || undefined);
+}
+
+/** undefined deletes the key, and the maps that this leaves empty. */
+function withValue(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
+    const inner = rest.length === 0 ? undefined : withValue(treeOf(tree[key]), rest, value);
+    const result = inner === undefined ? value : Object.keys(inner).length === 0 ? undefined : inner;
+    const { [key]: _, ...others } = tree;
+    return result === undefined ? others : { ...tree, [key]: result };
+}
