@@ -12,7 +12,8 @@ export async function inspectBootstrap(
     const first = subjects.find(({ inputs }) => inputs.role !== "worker");
     if (first === undefined) return undefined;
     const timeouts = { ...first.inputs.timeouts, connect: timeout };
-    const plan = await dryRunBootstrap({ ...first.inputs, timeouts }).catch(
+    const others = subjects.filter((subject) => subject !== first).map(({ inputs }) => inputs);
+    const plan = await dryRunBootstrap({ ...first.inputs, timeouts }, others).catch(
         (error: unknown) => ({ kind: "failed", error }) as const,
     );
     if (plan.kind === "exists") return undefined;

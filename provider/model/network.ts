@@ -5,6 +5,9 @@ export interface Route {
     readonly nodeLocal: boolean;
 }
 
+/** Values of `spec.network.nodeLocalLoadBalancing.type`. */
+export type Balancer = "EnvoyProxy" | "Traefik";
+
 /** undefined: the component is disabled. */
 export interface ControlPlaneAccess {
     readonly konnectivity: (Route & { readonly port: number }) | undefined;

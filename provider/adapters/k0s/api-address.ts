@@ -31,6 +31,10 @@ export function externalHostOf(config: unknown): string | undefined {
     return external && splitHostPort(external, port).host;
 }
 
+export function apiPortOf(config: unknown): number {
+    return apiOf(config).port;
+}
+
 /** Where a joining controller asks for certificates and its etcd membership. */
 export function joinPortOf(config: unknown): number {
     return apiOf(config).joinPort;

@@ -1,34 +1,49 @@
 import { isDeepStrictEqual } from "node:util";
 import { isTree, type Tree, treeOf } from "../tree";
 import { lacksUnicastPeer, takeHostParts } from "./host-parts";
+import { nodeLocalIn } from "./network";
 import { k0sYaml, parseK0sYaml } from "./yaml";
+import type { Balancer } from "../../model/network";
 import { externalHostOf } from "./api-address";
+import { hostSansIn, withHostSans } from "./host-sans";
 
 export interface JoinerAddresses {
     /** For `spec.api.address` and `spec.storage.etcd.peerAddress`. */
     readonly address: string;
+    /** Entries of `spec.api.sans` for this host alone. */
+    readonly sans?: readonly string[];
 }
 
 /**
  * The k0s.yaml of a joining controller: the helper's without what belongs to the helper's host (safety.md 17), with the
  * joiner's addresses, and the user's over it, deeply. Lists of the user replace. `spec.api.sans` is kept: it names where
- * the cluster is reached, and k0s adds the host's own address itself.
+ * the cluster is reached, except for the entries that are marked as the helper's own.
  */
 export function configForJoiner(
     helperConfig: unknown,
     own: JoinerAddresses,
     user: Readonly<Record<string, unknown>> | undefined,
 ): string {
-    const config = structuredClone(isTree(helperConfig) ? helperConfig : {});
+    const config = withHostSans(structuredClone(treeOf(helperConfig)), []);
     takeHostParts(config, own.address);
-    const merged = merge(withAddresses(config, own.address), user ?? {});
-    return k0sYaml(merged);
+    const merged = merge(withAddresses(config, own.address), withoutBalancer(user, config));
+    return k0sYaml(withHostSans(merged, own.sans ?? []));
 }
 
 /** Several controllers need load balancing, so a new cluster without an external address defaults to the node-local kind. */
-export function configForNewCluster(user: Readonly<Record<string, unknown>> = {}): Tree {
-    const nodeLocal = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
-    return merge(externalHostOf(user) === undefined ? nodeLocal : {}, user);
+export function configForNewCluster(user: Tree | undefined, type: Balancer | undefined): Tree {
+    if (type === undefined || externalHostOf(user) !== undefined) return user ?? {};
+    return merge(nodeLocal(type === "EnvoyProxy" ? { enabled: true } : { enabled: true, type }), user ?? {});
+}
+
+/** k0s rejects node-local load balancing beside an external address, so the program's address disables it in `config`. */
+function withoutBalancer(user: Tree | undefined, config: Tree): Tree {
+    const conflicts = externalHostOf(user) !== undefined && nodeLocalIn(config)["enabled"] !== undefined;
+    return merge(conflicts ? nodeLocal({ enabled: false }) : {}, user ?? {});
+}
+
+function nodeLocal(nodeLocalLoadBalancing: Tree): Tree {
+    return { spec: { network: { nodeLocalLoadBalancing } } };
 }
 
 /** What a person should know about the k0s.yaml that such a controller gets, a clause each; never a value. */
@@ -66,9 +81,15 @@ export function configAfter(
     const current = parseK0sYaml(own ?? "");
     const base = baseOf(joiner);
     const start = isTree(current) ? current : { apiVersion: base["apiVersion"], kind: base["kind"] };
-    const dropped = before.reduce<Tree>((config, earlier) => takeBack(config, base, earlier ?? {}, after ?? {}), start);
-    const result = merge(dropped, after ?? {});
-    return own !== undefined && isDeepStrictEqual(result, current) ? own : k0sYaml(result);
+    const [sans, shared] = [hostSansIn(start), withHostSans(start, [])];
+    const wanted = withoutBalancer(after, shared);
+    const dropped = before.reduce<Tree>(
+        (config, earlier) => takeBack(config, base, withoutBalancer(earlier, shared), wanted),
+        shared,
+    );
+    const result = withHostSans(merge(dropped, wanted), sans);
+    const isSame = isTree(current) && isDeepStrictEqual(result, withHostSans(current, sans));
+    return own !== undefined && isSame ? own : k0sYaml(result);
 }
 
 /**

@@ -19,12 +19,12 @@ export function controlPlaneAccessOf(
     controller: string,
 ): ControlPlaneAccess {
     const disabled = valuesOf(args, "--disable-components").flatMap((list) => list.split(","));
-    const { nodeLocalLoadBalancing, kubeProxy } = sectionOf(clusterWide, "network");
+    const { kubeProxy } = sectionOf(clusterWide, "network");
     const { agentPort, externalAddress } = sectionOf(clusterWide, "konnectivity");
     const port = typeof agentPort === "number" ? agentPort : KONNECTIVITY_AGENT_PORT;
     const api = {
         host: apiServerOf(node, controller).host,
-        nodeLocal: treeOf(nodeLocalLoadBalancing)["enabled"] === true,
+        nodeLocal: nodeLocalIn(clusterWide)["enabled"] === true,
     };
     const konnectivity =
         typeof externalAddress === "string" && externalAddress !== ""
@@ -34,6 +34,18 @@ export function controlPlaneAccessOf(
         konnectivity: disabled.includes("konnectivity-server") ? undefined : konnectivity,
         kubeProxy: disabled.includes("kube-proxy") || treeOf(kubeProxy)["disabled"] === true ? undefined : api,
     };
+}
+
+export function nodeLocalIn(config: unknown): Tree {
+    return treeOf(sectionOf(config, "network")["nodeLocalLoadBalancing"]);
+}
+
+/** Node-local load balancing runs Envoy, and the configuration names no image of its own. */
+export function usesStockEnvoy(config: unknown): boolean {
+    const { enabled, type, envoyProxy } = nodeLocalIn(config);
+    const { image } = treeOf(treeOf(envoyProxy)["image"]);
+    const isStock = typeof image !== "string" || image.includes("k0sproject/envoy");
+    return enabled === true && type !== "Traefik" && isStock;
 }
 
 /** Virtual IPs of control plane load balancing, without their prefix lengths. */

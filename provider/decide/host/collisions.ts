@@ -1,4 +1,4 @@
-import type { ClusterFacts } from "../../model/cluster";
+import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
 import { NODE_NAME } from "../../model/node-name";
@@ -7,10 +7,15 @@ import { objectNameOf } from "./names";
 import { isNodeOf } from "../state/scenario";
 import { type Refusal, refuse } from "../plans/refusal";
 
+interface NamedObjects extends Pick<ClusterFacts, "controlNodes"> {
+    readonly nodes: readonly Pick<NodeObject, "name" | "machineId" | "addresses">[];
+    readonly etcdMembers: readonly Pick<EtcdMemberObject, "name" | "peerAddress">[];
+}
+
 /** Objects under the new node's names that belong to another machine (safety.md 5), a clause each. */
 export function nameCollisions(
     host: HostFacts,
-    { nodes, etcdMembers, controlNodes }: ClusterFacts,
+    { nodes, etcdMembers, controlNodes }: NamedObjects,
     nodeName: string,
 ): string[] {
     const names = [nodeName, objectNameOf(host)];

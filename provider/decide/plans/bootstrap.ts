@@ -6,12 +6,10 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { unsupportedVersion } from "../../model/k0s-version";
 import { partsOf } from "../../model/owner";
-import { refuseName } from "../host/collisions";
-import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, peerAddressOf } from "../host/names";
-import { preflightFor, preflightProblems } from "../host/preflight";
 import { markerOf } from "../state/identity";
 import { hasK0sData, unitOf } from "../state/scenario";
+import { clonesAmong, refuseFutureJoins, refuseUnfitHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import { START_ONLY_WITH_DATA } from "../../model/start-advice";
@@ -86,7 +84,9 @@ export function planBootstrap(
         ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
     ];
     if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
-    return refuseUnfit(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false });
+    // Before a ticket is issued, because a new machine ID would void it.
+    const clones = refuseFutureJoins(clonesAmong([first, ...peers.filter(responds)]));
+    return clones ?? refuseUnfit(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false });
 }
 
 export function refuseBootstrap(evidence: readonly string[]): Refusal {
@@ -132,14 +132,7 @@ function obstaclesOn(host: SurveyedHost): string[] {
 function refuseUnfit(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
     // An interrupted bootstrap has passed these checks, and has since used disk space and written files.
     if (ticketOn(host)?.operation !== undefined) return undefined;
-    const problems = [
-        ...preflightProblems(host, preflightFor(inputs, ""), inputs.role),
-        ...(host.init === "other" ? ["neither systemd nor OpenRC is running"] : []),
-    ];
-    if (problems.length === 0)
-        return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
-    const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
-    return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
+    return refuseUnfitHost({ host, inputs }, "");
 }
 
 function planOn(

@@ -50,7 +50,10 @@ export function nodeOf(host: HostFacts, { nodes }: ClusterFacts, nodeName: strin
     return node !== undefined && isNodeOf(host, node) ? node : undefined;
 }
 
-export function isNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
+export function isNodeOf(
+    host: HostFacts,
+    { machineId, addresses }: Pick<NodeObject, "machineId" | "addresses">,
+): boolean {
     if (machineId !== "" && machineId === host.machineId) return true;
     return shareAddress(addresses, addressesOf(host));
 }

@@ -1,5 +1,6 @@
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
+import { balancerFor } from "../../decide/host/architecture";
 import {
     type BootstrapDecision,
     type BootstrapPlan,
@@ -12,9 +13,11 @@ import type { NodeInputs } from "../../model/inputs";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import type { Founder } from "../../stages/service/first-controller";
 import type { Addition } from "../add-node";
+import { inputsOfDependent } from "../dependents";
 import type { Prefetch } from "../prefetch";
 import { refusedBy } from "../refused";
 import { type Node, openTarget, probeTarget } from "../session";
+import { type Joiner, openJoiners, refuseJoiners } from "./joiners";
 import { survey } from "./survey";
 import { machineFor, rollBack } from "./ticket";
 
@@ -51,7 +54,12 @@ export async function bootstrapWith(
         await rollBack(target, inputs, host);
         return undefined;
     }
-    const founder = founderOf(target, inputs, plan);
+    const dependents = run.dependents
+        .of(inputs.owner)
+        .map((dependent) => inputsOfDependent(dependent, inputs))
+        .flatMap((one) => ("skipped" in one ? [] : [one]));
+    const founder = await founderFor(target, inputs, plan, dependents);
+    if (isRefusal(founder)) throw refusedBy({ ...founder, begun: true }, inputs.host);
     const confirm = async (): Promise<void> => {
         const again = await decide();
         if (again.kind === "bootstrap") return;
@@ -75,11 +83,30 @@ function refuseRival({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Ref
     return refuseBootstrap(taken.map(({ address }) => `${address}: another run has begun a bootstrap on it`));
 }
 
+/** A bootstrap that has begun is finished whatever the other hosts show. */
+async function founderFor(
+    target: HostView,
+    inputs: NodeInputs,
+    plan: BootstrapPlan,
+    others: readonly NodeInputs[],
+): Promise<Founder | Refusal> {
+    const joiners = await openJoiners(others, plan.version);
+    const founder = founderOf(target, inputs, plan, joiners);
+    const hasBegun = ticketOn(plan.host)?.operation !== undefined;
+    return (hasBegun ? undefined : await refuseJoiners(founder, plan, joiners)) ?? founder;
+}
+
 function founderOf(
     target: HostView,
     inputs: NodeInputs,
     { host, nodeName, peerAddress, version, keepsRunning }: BootstrapPlan,
+    joiners: readonly Joiner[],
 ): Founder {
+    const kubelets = [{ host, inputs }, ...joiners].filter((node) => node.inputs.role !== "controller");
+    const balancer = balancerFor(
+        kubelets.map((node) => node.host.arch),
+        version,
+    );
     return {
         ...machineFor(target, inputs, host),
         nodeName,
@@ -89,7 +116,10 @@ function founderOf(
         token: ticketOn(host)?.token ?? "",
         begunBefore: true,
         held: MARKER_AS_LOCK,
-        cluster: { config: configForNewCluster(inputs.k0sConfig), helperFacts: { clusterId: NO_CLUSTER_YET } },
+        cluster: {
+            config: configForNewCluster(inputs.k0sConfig, balancer),
+            helperFacts: { clusterId: NO_CLUSTER_YET },
+        },
     };
 }
 
@@ -97,9 +127,10 @@ export type BootstrapDryRun =
     Exclude<BootstrapDecision, BootstrapPlan> | (BootstrapPlan & { readonly steps: readonly string[] });
 
 /** What `bootstrap: true` would do in a new stack whose first node has these inputs. Changes nothing. */
-export async function dryRunBootstrap(inputs: NodeInputs): Promise<BootstrapDryRun> {
+export async function dryRunBootstrap(inputs: NodeInputs, others: readonly NodeInputs[]): Promise<BootstrapDryRun> {
     const target = openTarget({ inputs, state: {} });
     const plan = planBootstrap(await survey(target, inputs), inputs);
     if (plan.kind !== "bootstrap") return plan;
-    return { ...plan, steps: bootstrapController.titles(founderOf(target, inputs, plan), {}) };
+    const founder = await founderFor(target, inputs, plan, others);
+    return isRefusal(founder) ? founder : { ...plan, steps: bootstrapController.titles(founder, {}) };
 }

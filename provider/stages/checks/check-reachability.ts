@@ -1,6 +1,6 @@
 import type { HostView } from "../../adapters/host";
 import { addressesOf, shareAddress, withPort } from "../../model/addresses";
-import { apiServerOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
+import { apiPortOf, apiServerOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline } from "../../basics/deadline";
@@ -12,6 +12,8 @@ import { CHECK_SECONDS } from "../timing";
 
 /** A packet that is dropped never answers; four seconds outlast two retransmissions of a SYN. */
 export const PROBE_TIMEOUT = 4000;
+
+export const OPEN_PORTS = "Open these ports between the nodes (security group, firewall, load balancer) and run again.";
 
 interface Path {
     readonly from: HostView;
@@ -37,19 +39,13 @@ export const checkReachability = stage(
             operation.kind === "controller"
                 ? controllerPaths(operation, await membersAmong(operation, controllers, deadline))
                 : workerPaths(operation);
-        const tried = await Promise.all(paths.map(async (path) => ({ path, answer: await tryPath(path, deadline) })));
-        const closed = tried.filter(({ path, answer }) => answer !== "open" && (path.listens || answer === "blocked"));
+        const closed = await closedAmong(paths, deadline);
         if (closed.length > 0) {
             throw new RefusedError({
                 stage: "checking reachability",
                 host: operation.target.address,
-                what: closed
-                    .map(
-                        ({ path, answer }) =>
-                            `${path.from.address} → ${withPort({ host: path.to, port: path.port })} is ${answer}`,
-                    )
-                    .join("; "),
-                advice: `Open these ports between the nodes (security group, firewall, load balancer) and run again. ${unchanged(operation.begunBefore)}`,
+                what: closed.join("; "),
+                advice: `${OPEN_PORTS} ${unchanged(operation.begunBefore)}`,
             });
         }
         return `${counted(paths.length, "path")} open`;
@@ -78,11 +74,44 @@ async function membersAmong(
     return (await Promise.all(asked)).flat();
 }
 
-function tryPath({ from, to, port }: Path, deadline: Deadline): Promise<"open" | "refused" | "blocked"> {
-    return from.reach(to, port, deadline.within(PROBE_TIMEOUT));
+/** One clause for each path that is closed. */
+export async function closedAmong(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
+    const tried = paths.map(async ({ from, to, port, listens }) => {
+        const answer = await from.reach(to, port, deadline.within(PROBE_TIMEOUT));
+        const isClosed = answer === "blocked" || (listens && answer === "refused");
+        return isClosed ? [`${from.address} → ${withPort({ host: to, port })} is ${answer}`] : [];
+    });
+    return (await Promise.all(tried)).flat();
 }
 
-function controllerPaths(operation: HostOperation, controllers: readonly HostView[]): Path[] {
+/** A node that is about to be installed. */
+export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> {
+    readonly target: HostView;
+}
+
+/** The paths of a join to a first controller that does not run yet. A load balancer is left out: it has no backend so far. */
+export function pathsToFirst(node: Endpoint, first: Endpoint): Path[] {
+    const { k0sConfig: config } = first.inputs;
+    const [address, apiPort] = [first.peerAddress, apiPortOf(config)];
+    const cluster = { config, apiPort, helperFacts: { address } };
+    const join = { ...node, cluster, clusterFacts: { members: [{ peerHosts: [address] }] } };
+    const paths = node.inputs.role === "worker" ? workerPaths(join) : controllerPaths(join, [first.target]);
+    return paths
+        .filter(({ to }) => to === address || to === node.peerAddress)
+        .map((path) => ({ ...path, listens: false }));
+}
+
+/** What determines the paths of a join. */
+interface Join extends Endpoint {
+    readonly cluster: {
+        readonly config: unknown;
+        readonly apiPort: number;
+        readonly helperFacts: { readonly address: string };
+    };
+    readonly clusterFacts: { readonly members: readonly { readonly peerHosts: readonly string[] }[] };
+}
+
+function controllerPaths(operation: Join, controllers: readonly HostView[]): Path[] {
     const { target, peerAddress, cluster, clusterFacts } = operation;
     const inward = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
@@ -103,7 +132,7 @@ function controllerPaths(operation: HostOperation, controllers: readonly HostVie
     ];
 }
 
-function workerPaths({ target, cluster }: HostOperation): Path[] {
+function workerPaths({ target, cluster }: Join): Path[] {
     const api = apiServerOf(cluster.config, cluster.helperFacts.address);
     return [{ from: target, to: api.host, port: api.port, listens: true }];
 }

@@ -1,5 +1,6 @@
-import { controlPlaneAccessOf } from "../../adapters/k0s/network";
+import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network";
 import { Deadline } from "../../basics/deadline";
+import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
 import { withPort } from "../../model/addresses";
 import { valuesOf } from "../../model/flags";
@@ -10,7 +11,10 @@ import { PROBE_TIMEOUT } from "./check-reachability";
 /** Only warns: a node joins and runs pods without konnectivity, so this must not block an urgent replacement. */
 export async function checkKonnectivity(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts } = operation;
-    const access = await readAccess(operation);
+    const clusterWide = await readClusterWide(operation);
+    const access = accessIn(clusterWide, operation);
+    if (runsWorkloads(operation) && usesStockEnvoy(clusterWide))
+        warn(operation, envoyWarning(operation.hostFacts.arch));
     if (kind === "controller") warn(operation, konnectivityWarning(access, clusterFacts));
     const closed = await closedPaths(operation, access);
     if (closed.length === 0) return;
@@ -22,7 +26,7 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
 }
 
 export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
-    warn(operation, kubeProxyWarning(await readAccess(operation), operation.clusterFacts));
+    warn(operation, kubeProxyWarning(accessIn(await readClusterWide(operation), operation), operation.clusterFacts));
 }
 
 async function closedPaths(operation: HostOperation, { konnectivity }: ControlPlaneAccess): Promise<string[]> {
@@ -45,10 +49,13 @@ async function closedPaths(operation: HostOperation, { konnectivity }: ControlPl
     return (await Promise.all(results)).flat();
 }
 
-async function readAccess({ cluster: { config, helperFacts, kube } }: Operation): Promise<ControlPlaneAccess> {
+async function readClusterWide({ cluster: { config, helperFacts, kube } }: Operation): Promise<unknown> {
+    const isDynamic = valuesOf(helperFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
+    return (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
+}
+
+function accessIn(clusterWide: unknown, { cluster: { config, helperFacts } }: Operation): ControlPlaneAccess {
     const { args = [], address } = helperFacts;
-    const isDynamic = valuesOf(args, "--enable-dynamic-config").at(-1) === "true";
-    const clusterWide = (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
     return controlPlaneAccessOf({ node: config, clusterWide, args }, address);
 }
 

@@ -5,6 +5,7 @@ import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, RefusedError } from "../../basics/errors";
 import { copyLent } from "../../cluster/lent-file";
+import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
 import { proxyIn } from "../../model/proxy";
 import type { HostOperation, Machine } from "../operation";
@@ -143,14 +144,9 @@ export async function copyFrom(
         arch,
         host: { address },
     } = source;
-    if (arch !== hostFacts.arch) {
-        throw new RefusedError({
-            stage: STAGE,
-            host: target.address,
-            what: `architecture mismatch: the host is ${hostFacts.arch}, but the k0s binary on ${address} is for ${arch}`,
-            advice: "Set `k0s.downloadUrl` or `k0s.localPath` for this architecture.",
-        });
-    }
+    const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
+    if (refusal !== undefined)
+        throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
     await copyLent(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         target.putExecutable(path, content, { size, ...defined({ sha256 }) }, deadline),
     );

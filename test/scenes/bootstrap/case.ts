@@ -16,3 +16,12 @@ export const THREE = ["c1", "c2", "c3"];
 export function isStart({ what, values }: SimEvent): boolean {
     return what === "service" && values?.["ACTION"] === "start";
 }
+
+/** Too late for the checks that precede a bootstrap, so that the joins are refused. */
+export function blockPeerPortOnStart({ sim }: Site): void {
+    sim.onEvent((event) => {
+        if (!isStart(event)) return;
+        sim.onEvent(undefined);
+        sim.find("c1").firewall({ port: 2380 });
+    });
+}

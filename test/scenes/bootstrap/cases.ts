@@ -6,8 +6,9 @@ import { K0S_VERSION } from "../../world/sim";
 import { k0sProgram } from "../../world/sim/model/k0s-program";
 import { Site, type SiteProgram } from "../../world/soak/site";
 import { BACKUP_CASES } from "./backup-cases";
-import { type BootstrapCase, isStart, ONE, THREE, TWO } from "./case";
+import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
 import { DEPENDENT_CASES } from "./dependent-cases";
+import { JOINER_CASES } from "./joiner-cases";
 import { ONCE_CASES } from "./once-cases";
 
 const ON_HOST: SiteProgram = {
@@ -72,7 +73,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     {
         title: "removes the binaries that it copied for joins that are then refused @long",
         async play(site) {
-            site.sim.find("c1").firewall({ port: 2380 });
+            blockPeerPortOnStart(site);
             assert.match(await site.tryUp(THREE), /2380/);
             assert.ok(site.sim.events.some(({ what }) => what === "upload-finish"));
             assert.deepEqual(
@@ -151,6 +152,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     ...ONCE_CASES,
     ...DEPENDENT_CASES,
     ...BACKUP_CASES,
+    ...JOINER_CASES,
     { title: "resumes after a kill at any change @long", play: () => killEverywhere(1, () => undefined) },
     {
         title: "resumes after a kill at every third change, a reboot and the loss of the state @long",

@@ -11,7 +11,7 @@ import {
     upgradeLeftovers,
     upgradeTo,
 } from "../../world/support/upgrade";
-import { type BootstrapCase, ONE, THREE, TWO } from "./case";
+import { blockPeerPortOnStart, type BootstrapCase, ONE, THREE, TWO } from "./case";
 
 const PREVIOUS = "v1.35.2+k0s.0";
 const WORKERS = ["w1", "w2"];
@@ -64,7 +64,7 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
     {
         title: "removes the workers' binaries if a controller cannot join",
         async play(site) {
-            site.sim.find("c1").firewall({ port: 2380 });
+            blockPeerPortOnStart(site);
             assert.match(await site.tryUp(TWO, { workers: WORKERS }), /2380/);
             assert.ok(site.sim.events.some(({ what, host }) => what === "upload-finish" && host === "w1"));
             assert.deepEqual(upgradeLeftovers(site.sim), []);

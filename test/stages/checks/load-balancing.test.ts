@@ -45,6 +45,14 @@ describe("konnectivity when a controller joins", () => {
         assert.equal(await check({ args: ["--disable-components=helm,konnectivity-server"], reach: "blocked" }), "");
     });
 
+    it("warns that Envoy has no image for an ARMv7 host, unless the cluster has its own", async () => {
+        const onArm = (operation: HostOperation): Promise<void> =>
+            checkKonnectivity({ ...operation, hostFacts: { ...operation.hostFacts, arch: "arm" } });
+        assert.match(await warnings(onArm, { spec: NODE_LOCAL }), /Envoy, which has no image for arm/);
+        const own = { enabled: true, envoyProxy: { image: { image: "registry.test/envoy-armv7" } } };
+        assert.equal(await warnings(onArm, { spec: { network: { nodeLocalLoadBalancing: own } } }), "");
+    });
+
     it("prefers the dynamic configuration to the file", async () => {
         const args = ["--enable-dynamic-config"];
         assert.equal(await check({ args, dynamic: NODE_LOCAL }), "");

@@ -1,0 +1,120 @@
+/** What would refuse the joins that follow a bootstrap, decided before the cluster exists (safety.md 27). */
+import { isSameMachine, shareAddress } from "../../model/addresses";
+import type { HostFacts } from "../../model/host";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import { refuseOtherArchitecture } from "../host/architecture";
+import { nameCollisions, refuseName, twinRefusal } from "../host/collisions";
+import { installProblems } from "../host/component-versions";
+import { refuseForeignContent } from "../host/directories";
+import { nodeNameOf, objectNameOf, peerAddressOf } from "../host/names";
+import { type ClockLook, preflightFor, preflightProblems } from "../host/preflight";
+import { type Refusal, refuse } from "./refusal";
+
+/** A blank host and the node that it is to become. */
+export interface FutureNode {
+    readonly host: HostFacts;
+    readonly inputs: NodeInputs;
+    /** It has no source for k0s but the first controller. */
+    readonly copiesBinary?: boolean;
+    /** By the first controller's clock. */
+    readonly look?: ClockLook;
+}
+
+/** Refusals by the address of their host. */
+export type JoinRefusals = readonly (readonly [string, Refusal])[];
+
+/** What the host alone shows; `version` is the cluster's. */
+export function refuseUnfitHost({ host, inputs, look }: FutureNode, version: string): Refusal | undefined {
+    const problems = [
+        ...preflightProblems(host, preflightFor(inputs, version), inputs.role, look),
+        ...(host.init === "other" ? ["neither systemd nor OpenRC is running"] : []),
+    ];
+    if (problems.length === 0)
+        return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
+    const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
+    return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
+}
+
+/** Each host that has the machine ID of an earlier one. */
+export function clonesAmong(hosts: readonly HostFacts[]): JoinRefusals {
+    return hosts.flatMap((host, at) => {
+        const twin = hosts.slice(0, at).find((other) => other.machineId === host.machineId);
+        const isClone = host.machineId !== "" && twin !== undefined && !isSameMachine(twin, host);
+        return isClone ? [[host.address, twinRefusal(twin.address)] as const] : [];
+    });
+}
+
+/** `joiners`: controllers first, as they join. Each is compared with the nodes before it. */
+export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], version: string): JoinRefusals {
+    const own = joiners.flatMap((node, at) => {
+        const earlier = [first, ...joiners.slice(0, at)];
+        return [
+            refuseUnfitHost(node, version),
+            refuseBinary(node, first.host, version),
+            refuseAddress(node, earlier),
+            refuseTakenName(node, earlier),
+        ].flatMap((refusal) => (refusal === undefined ? [] : [[node.host.address, refusal] as const]));
+    });
+    return [...clonesAmong([first, ...joiners].map(({ host }) => host)), ...own];
+}
+
+/** One refusal for all hosts, so that they can be repaired in one round. */
+export function refuseFutureJoins(refusals: JoinRefusals): Refusal | undefined {
+    if (refusals.length === 0) return undefined;
+    const evidence = refusals.map(([host, { what, evidence: seen }]) => `${host}: ${[what, ...seen].join(": ")}`);
+    return {
+        ...refuse("cannot bootstrap: not all hosts could join the new cluster", evidence),
+        advice: [...new Set(refusals.flatMap(([, { advice }]) => advice ?? []))].join(" "),
+    };
+}
+
+export function addressOfNode({ host, inputs }: FutureNode): string {
+    const peer = peerAddressOf(host, inputs);
+    return peer.ok ? peer.address : host.address;
+}
+
+function refuseBinary(
+    { host, inputs, copiesBinary }: FutureNode,
+    first: HostFacts,
+    clusters: string,
+): Refusal | undefined {
+    const { version = clusters } = inputs.k0s;
+    const problems = installProblems({ kind: kindOf(inputs.role), version }, clusters);
+    if (problems.length > 0) return { ...refuse(problems.join("; "), []), advice: "Correct `k0s.version`." };
+    return copiesBinary === true && host.binary?.version !== version ? refuseOtherArchitecture(host, first) : undefined;
+}
+
+/** A worker's address is only a guess unless it is specified, and may be that of a bridge which every host has. */
+function refuseAddress(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
+    const { host, inputs } = node;
+    const peer = peerAddressOf(host, inputs);
+    if (!peer.ok) return { ...refuse(peer.why, []), advice: "Correct `privateAddress`." };
+    const isCertain = inputs.role !== "worker" || inputs.privateAddress !== undefined;
+    const other = earlier.find(
+        (one) =>
+            (one.host.machineId === host.machineId && isSameMachine(one.host, host)) ||
+            (isCertain && shareAddress([addressOfNode(one)], [peer.address])),
+    );
+    if (other === undefined) return undefined;
+    const advice = "List each machine once, and give each its own address.";
+    return { ...refuse(`${other.host.address} has the same address, ${peer.address}`, []), advice };
+}
+
+/** Asks what a join asks, of the objects that the earlier nodes will have. */
+function refuseTakenName({ host, inputs }: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
+    const nodes = earlier
+        .filter((node) => node.inputs.role !== "controller")
+        .map((node) => ({
+            name: nodeNameOf(node.host, node.inputs),
+            machineId: "",
+            addresses: [node.host.address],
+        }));
+    const etcdMembers = earlier
+        .filter((node) => node.inputs.role !== "worker")
+        .map((node) => ({ name: objectNameOf(node.host), peerAddress: addressOfNode(node) }));
+    const name = nodeNameOf(host, inputs);
+    const [collision] = nameCollisions(host, { nodes, etcdMembers, controlNodes: [] }, name);
+    if (collision === undefined) return undefined;
+    const advice = "Give each host its own hostname (`hostnamectl set-hostname`), and each node its own `nodeName`.";
+    return { ...refuse("its name would be taken", [collision]), advice };
+}

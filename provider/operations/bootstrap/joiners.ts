@@ -1,0 +1,80 @@
+/** Inspects the hosts that will join a new cluster, before it is created. Changes nothing. */
+import type { HostView } from "../../adapters/host";
+import { Deadline } from "../../basics/deadline";
+import { MkeError } from "../../basics/errors";
+import { Queue } from "../../basics/queue";
+import type { BootstrapPlan } from "../../decide/plans/bootstrap";
+import { isUnclaimed } from "../../decide/plans/dependents";
+import {
+    addressOfNode,
+    type FutureNode,
+    joinRefusals,
+    type JoinRefusals,
+    refuseFutureJoins,
+} from "../../decide/plans/future-joins";
+import { type Refusal, refuse } from "../../decide/plans/refusal";
+import type { NodeInputs } from "../../model/inputs";
+import { withJoinVersion } from "../../model/upgrade";
+import { closedAmong, type Endpoint, OPEN_PORTS, pathsToFirst } from "../../stages/checks/check-reachability";
+import { hasOwnSource } from "../../stages/files/stage-binary";
+import type { Machine } from "../../stages/operation";
+import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
+import { openDependent } from "../dependents";
+import { probePaths } from "../layout";
+import { logOf } from "../session";
+
+const PARALLEL_HOSTS = 64;
+
+/** A host that responds and has no k0s. Others are left to their own joins: they may still be booting, or leaving another cluster. */
+export interface Joiner extends FutureNode {
+    readonly target: HostView;
+    /** When its probe began and ended, by this process's clock. */
+    readonly probed: readonly [number, number];
+}
+
+export async function openJoiners(nodes: readonly NodeInputs[], version: string): Promise<Joiner[]> {
+    const queue = new Queue(PARALLEL_HOSTS);
+    const open = async (inputs: NodeInputs): Promise<Joiner[]> => {
+        const began = Date.now();
+        const machine = await openDependent(withJoinVersion(inputs, version));
+        if ("skipped" in machine) logOf(inputs).line(`not checked before the bootstrap: ${machine.skipped}`);
+        if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return [];
+        const copiesBinary = !hasOwnSource(machine.inputs);
+        return [{ ...machine, host: machine.hostFacts, copiesBinary, probed: [began, Date.now()] }];
+    };
+    return (await Promise.all(nodes.map((inputs) => queue.run(() => open(inputs))))).flat();
+}
+
+export async function refuseJoiners(
+    { target, inputs }: Pick<Machine, "inputs" | "target">,
+    { host, peerAddress, version }: BootstrapPlan,
+    joiners: readonly Joiner[],
+): Promise<Refusal | undefined> {
+    if (joiners.length === 0) return undefined;
+    const began = Date.now();
+    const { clock } = await target.probe(probePaths(inputs), commandDeadline());
+    const [least, most] = [clock * 1000 - Date.now(), clock * 1000 - began];
+    const timed = joiners.map((joiner) => ({
+        ...joiner,
+        look: { asked: joiner.probed[0] + least, answered: joiner.probed[1] + most },
+    }));
+    // The hook may open the ports.
+    const blocked =
+        inputs.hooks.beforeAdd.length > 0 ? [] : await blockedJoiners({ target, inputs, peerAddress }, joiners);
+    return refuseFutureJoins([...joinRefusals({ host, inputs }, timed, version), ...blocked]);
+}
+
+async function blockedJoiners(first: Endpoint, joiners: readonly Joiner[]): Promise<JoinRefusals> {
+    const queue = new Queue(PARALLEL_HOSTS);
+    const check = async (joiner: Joiner): Promise<JoinRefusals> => {
+        const paths = pathsToFirst({ ...joiner, peerAddress: addressOfNode(joiner) }, first);
+        const closed = await closedAmong(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch((error: unknown) => {
+            // A host that has just gone away is checked by its own join.
+            if (error instanceof MkeError) return [];
+            throw error;
+        });
+        if (closed.length === 0) return [];
+        return [[joiner.host.address, { ...refuse(closed.join("; "), []), advice: OPEN_PORTS }]];
+    };
+    return (await Promise.all(joiners.map((joiner) => queue.run(() => check(joiner))))).flat();
+}

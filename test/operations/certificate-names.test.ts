@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { sansIn } from "../../provider/adapters/k0s/host-sans";
+import { parseK0sYaml } from "../../provider/adapters/k0s/yaml";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { startSimulation } from "../world/sim";
+import { checked, created, programOf } from "../world/sim/program-of";
+import { controller, newRun } from "../world/support/provider";
+import { isRestart } from "../world/support/upgrade";
+
+describe("a controller whose host is a DNS name", () => {
+    it("has that name in spec.api.sans, alone, and without drift or a restart", async () => {
+        newRun();
+        const sim = await startSimulation({ speed: 100 });
+        try {
+            for (const at of [1, 2, 3]) {
+                sim.host(`c${at}`, { address: `10.77.0.1${at}` });
+                sim.world.network.names.set(`c${at}.test`, [`10.77.0.1${at}`]);
+            }
+            sim.bootstrapController("c1");
+            const through = (name: string, helper: string) =>
+                programOf(sim, name, {
+                    host: `${name}.test`,
+                    cluster: { controllers: [`${helper}.test`], connection: sim.connectionArgs(helper) },
+                });
+            await created(controller, through("c2", "c1"));
+            const { id, outs } = await created(controller, through("c3", "c2"));
+            await created(controller, through("c1", "c2"));
+            assert.deepEqual((await controller.read(id, outs)).props?.["drift"], []);
+            await controller.update(id, outs, await checked(controller, { ...through("c3", "c2"), k0sConfig: {} }));
+            assert.deepEqual(
+                sim.hosts.map(({ files }) => sansIn(parseK0sYaml(files.text("/etc/k0s/k0s.yaml") ?? ""))),
+                [[], ["c2.test"], ["c3.test"]],
+            );
+            assert.deepEqual(sim.events.filter(isRestart), []);
+        } finally {
+            closeAll();
+            newRun();
+            await sim.close();
+        }
+    });
+});
