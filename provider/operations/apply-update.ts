@@ -41,11 +41,11 @@ function isRetried(error: unknown): boolean {
 async function inRollout<T>(
     rollout: Rollout,
     { nodeName, target, progress }: HostOperation,
-    { repair: { action, isPreventive = false } }: NodeUpdate,
+    { repair: { action, isPreventive } }: NodeUpdate,
     restart: () => Promise<T>,
 ): Promise<T> {
     const { failedAt = nodeName } = rollout;
-    if (failedAt !== nodeName && (isPreventive || action === "nothing" || action === "adopt")) {
+    if (failedAt !== nodeName && (isPreventive === true || action === "nothing" || action === "adopt")) {
         throw new RefusedError({
             stage: "restarting k0s",
             host: target.address,
@@ -56,7 +56,7 @@ async function inRollout<T>(
     try {
         return await restart();
     } catch (error) {
-        const hasRestarted = isPreventive || progress.marked?.record?.kind === "reinstall";
+        const hasRestarted = isPreventive === true || progress.marked?.record?.kind === "reinstall";
         if (hasRestarted && !isRetried(error)) rollout.stopAt(nodeName);
         throw error;
     }
