@@ -18,6 +18,8 @@ export interface SystemPod {
     readonly deleting: boolean;
     /** Its Ready condition, which the node controller clears when the kubelet is silent. */
     readonly ready: boolean;
+    /** When that condition last changed, in milliseconds since 1970. */
+    readonly readySince: number | undefined;
     /** The kubelet's last report, which outlives the kubelet. */
     readonly containersReady: boolean;
     /** When a container last started again after a crash, in milliseconds since 1970. */

@@ -159,7 +159,7 @@ function identityOf(metadata: Fields): { readonly name: string; readonly uid: st
     return { name: metadata.needed("name"), uid: metadata.needed("uid") };
 }
 
-function conditionOf(status: Fields, type: string): Fields | undefined {
+export function conditionOf(status: Fields, type: string): Fields | undefined {
     return status.list("conditions").find((condition) => condition.text("type") === type);
 }
 

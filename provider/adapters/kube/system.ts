@@ -3,7 +3,7 @@ import { requirementsOf } from "./budgets";
 import type { Calls } from "./calls";
 import { Fields } from "./fields";
 import type { KubeSystem } from "./index";
-import { parsePod } from "./parse";
+import { conditionOf, parsePod } from "./parse";
 
 const PODS = "/api/v1/namespaces/kube-system/pods";
 const DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets";
@@ -33,12 +33,14 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const containers = status.list("containerStatuses");
     const owners = pod.inner("metadata").list("ownerReferences");
     const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
+    const changed = conditionOf(status, "Ready")?.time("lastTransitionTime");
     const restarts = containers.flatMap(restartTime);
     return {
         name,
         component: mirror && labels?.[COMPONENT_LABEL] === BALANCER ? BALANCER : daemonSet,
         deleting,
         ready,
+        readySince: changed === undefined ? undefined : Date.parse(changed),
         containersReady: containers.length > 0 && containers.every((one) => one.flag("ready") === true),
         restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts),
         fault: faultOf(name, status),

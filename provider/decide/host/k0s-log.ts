@@ -20,8 +20,15 @@ export interface LogFindings {
     readonly faults: readonly LoggedFault[];
     /** The last other errors, without repetitions, oldest first. */
     readonly errors: readonly string[];
-    /** The last line about an image bundle. `importing`: the path of a bundle whose import has not finished. */
-    readonly bundle: { readonly line: string; readonly importing: string | undefined } | undefined;
+    /** The last line about an image bundle. */
+    readonly bundle: BundleLine | undefined;
+}
+
+interface BundleLine {
+    readonly line: string;
+    /** The bundle's path, if its import has not finished. */
+    readonly importing: string | undefined;
+    readonly error: string | undefined;
 }
 
 export function findingsIn(log: string): LogFindings {
@@ -32,7 +39,7 @@ export function findingsIn(log: string): LogFindings {
         const { message, error, source } = parseLine(line);
         const aboutBundle = BUNDLE.exec(message);
         if (aboutBundle !== null) {
-            bundle = { line, importing: aboutBundle.groups?.["importing"] };
+            bundle = { line, importing: aboutBundle.groups?.["importing"], error };
             faults.clear();
         }
         const fault = faultIn(message);

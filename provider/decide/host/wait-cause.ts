@@ -73,9 +73,15 @@ export function diagnose(subject: Subject, evidence: Evidence, previous: Cause |
         return (hasRecurred && at - since >= GRACE.log) || (isInStatus && at - since >= GRACE.status);
     });
     const main = permanent ?? blocking[0];
-    const others = [...blocking, ...logged.filter(({ pod }) => !blocking.some((one) => one.pod === pod))];
     const importing = bundle?.importing && `k0s is importing ${bundle.importing}`;
-    const details = [...others.filter((fault) => fault !== main).map(describeFault), ...log.errors];
+    // Once a required pod's fault is known, the errors of other pods and of the kubelet are mostly its consequences.
+    const details =
+        main === undefined
+            ? [...logged.map(describeFault), ...log.errors]
+            : [
+                  ...blocking.filter((fault) => fault !== main).map(describeFault),
+                  ...(bundle?.error ? [bundle.error] : []),
+              ];
     return {
         summary: importing ?? (main && describeFault(main)),
         details,

@@ -5,6 +5,8 @@ import { BALANCER, type DaemonSet, type PodFault, REQUIRED_DAEMON_SETS, type Sys
 
 /** A container without a readiness probe is Ready between two crashes. It must stay up for this many milliseconds. */
 const STABLE_AFTER = 10_000;
+/** A pod that has not been Ready for this many milliseconds is no longer just starting. */
+const OVERDUE_AFTER = 120_000;
 
 export interface SystemFacts {
     readonly node: NodeObject;
@@ -66,6 +68,15 @@ export function failingComponents(pods: readonly SystemPod[], upgrading: readonl
         // The Ready condition of a stopped node's pods is no evidence against them.
         if (component === undefined || deleting || isStable({ ...pod, ready: true }, now)) return [];
         return upgrading.includes(component) && fault?.reason.includes("Image") === true ? [] : [component];
+    });
+}
+
+/** One line for each pod that is failing, as opposed to starting. */
+export function describeFailing(pods: readonly SystemPod[], now: number): string[] {
+    return pods.flatMap(({ name, deleting, ready, readySince = now, fault }) => {
+        if (deleting || ready) return [];
+        if (fault !== undefined) return [describeFault(fault)];
+        return now - readySince >= OVERDUE_AFTER ? [`pod ${name} is not Ready`] : [];
     });
 }
 

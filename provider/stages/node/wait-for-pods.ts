@@ -2,7 +2,7 @@ import type { Deadline, Look } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import type { PodEvidence } from "../../decide/host/wait-cause";
 import {
-    describeFault,
+    describeFailing,
     failingComponents,
     type UnreadyComponent,
     unreadyComponents,
@@ -52,10 +52,12 @@ export async function waitForPods(
         advice: () =>
             `Check \`kubectl -n kube-system get pods,events\`, then run \`pulumi up\` again. To continue without these pods, set \`waitFor: "registered"\`.`,
     });
-    const faults = pods.flatMap(({ fault, deleting }) => (deleting ? [] : (fault ?? [])));
-    const unexplained = excused.filter(({ fault }) => fault === undefined).map(({ what }) => what);
-    // Without a wait, pods that are merely starting are expected.
-    const warnings = [...faults.map(describeFault), ...(waitsForPods(operation) ? unexplained : [])];
+    // With `waitFor: "registered"`, pods that are absent or starting are expected.
+    const skipped = operation.inputs.waitFor === "registered" ? [] : excused.filter(({ fault }) => fault === undefined);
+    const warnings = new Set([
+        ...describeFailing(pods, operation.cluster.kube.now()),
+        ...skipped.map(({ what }) => what),
+    ]);
     for (const warning of warnings) operation.log.line(`warning: ${redactedLine(warning, operation.inputs)}`, "quiet");
 }
 

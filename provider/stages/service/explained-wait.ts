@@ -1,4 +1,4 @@
-import { Deadline, type Look, waitFor, type WaitOptions } from "../../basics/deadline";
+import { Deadline, type Look, pollInterval, waitFor, type WaitOptions } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { findingsIn } from "../../decide/host/k0s-log";
@@ -6,8 +6,8 @@ import { type Cause, diagnose, type PodEvidence } from "../../decide/host/wait-c
 import { redactedLine } from "../../model/secrets";
 import type { Installation } from "../operation";
 
-/** Milliseconds before the first diagnosis, and between two. A healthy node is usually up before the first. */
-const DIAGNOSIS_INTERVAL = 4000;
+/** Milliseconds between two diagnoses. A healthy node is usually up before the first. */
+const PAUSES = { interval: 4000, maxInterval: 15_000 };
 const LOG_TIMEOUT = 5000;
 /** A kubelet that cannot reach the API logs dozens of lines between two attempts to start a pod. */
 const LOG_LINES = 400;
@@ -28,7 +28,8 @@ export async function explainedWait<T>(operation: Installation, options: Explain
     const { stage, deadline } = wait;
     const { inputs, target } = operation;
     let cause: Cause | undefined;
-    let due = performance.now() + DIAGNOSIS_INTERVAL;
+    const started = performance.now();
+    let due = started + PAUSES.interval;
     const withCause = (text: string, summary = cause?.summary): string =>
         summary === undefined ? text : `${text}; ${redactedLine(summary, inputs)}`;
     const explanation = (): { readonly output: string | undefined; readonly advice: string | undefined } => ({
@@ -41,7 +42,8 @@ export async function explainedWait<T>(operation: Installation, options: Explain
     const look = async (): Promise<Look<T>> => {
         if (performance.now() >= due) {
             cause = await findCause(operation, pods, cause);
-            due = performance.now() + DIAGNOSIS_INTERVAL;
+            const now = performance.now();
+            due = now + pollInterval({ waited: now - started, lastPoll: 0 }, PAUSES);
         }
         const found = await wait.look();
         if ("done" in found || cause?.isPermanent !== true) return found;
