@@ -1,6 +1,6 @@
 import { bagOf } from "./bag";
 import type { NodeInputs } from "./inputs";
-import { isBeforeMinor, isOlder, minorOf, NEEDS_TOKEN_AT_START } from "./k0s-version";
+import { isBeforeMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } from "./k0s-version";
 
 /** On `kube-system` while controllers are being upgraded; holds an `UpgradeRecord`. */
 export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
@@ -32,10 +32,10 @@ export function upgradeTarget({ upgrade, k0s }: Pick<NodeInputs, "upgrade" | "k0
     return upgrade === "in-place" ? k0s.version : undefined;
 }
 
-/** Until the controllers run the target, a new node copies the helper controller's k0s and is upgraded later. */
+/** A worker cannot be a minor version ahead of the controllers, so it copies the helper controller's k0s and is upgraded later. */
 export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): NodeInputs {
     const target = upgradeTarget(inputs);
-    if (target === undefined || !isOlder(clusterVersion, target)) return inputs;
+    if (inputs.role !== "worker" || target === undefined || minorsBehind(clusterVersion, target) <= 0) return inputs;
     return { ...inputs, k0s: { installPath: inputs.k0s.installPath } };
 }
 

@@ -12,6 +12,7 @@ import { reconcile } from "./reconcile/loop";
 import { additionAfterDead } from "./succession";
 import { bootstrapWith } from "./bootstrap/first-controller";
 import { explainNotBootstrapped } from "./bootstrap/not-bootstrapped";
+import { retireOldControllers } from "./retire-controllers";
 import { reportVersion } from "./rolling-upgrade";
 
 const REMOVED_FIRST =
@@ -23,6 +24,7 @@ const REMOVED_FIRST =
  */
 export async function create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }> {
     const inputs = run.program.withRoomToReplace(withLogins(given));
+    await retireOldControllers(run, inputs);
     const node: Node = { inputs, run, state: {}, progress: newProgress() };
     const { id, found } = await run.inFlight
         .track(node, "add", () => Prefetch.during(node, (prefetch) => add(node, given, prefetch)))

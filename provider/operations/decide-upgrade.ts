@@ -1,6 +1,9 @@
-import { planUpgrade } from "../decide/plans/plan-upgrade";
+import { planUpgrade, type UpgradeSituation } from "../decide/plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { exemptDeparting } from "../decide/state/departing";
+import type { ClusterFacts } from "../model/cluster";
 import type { HostFacts } from "../model/host";
+import { kindOf } from "../model/inputs";
 import { upgradeTarget } from "../model/upgrade";
 import type { NodeUpgrade } from "../pipelines/upgrade-node";
 import type { NodeOutputs } from "../state/outputs";
@@ -28,7 +31,20 @@ export function decideUpgrade(
         ...{ ...situation, target, inputs, host, repair },
         changesSettings: changes.settings !== undefined,
         inProgress: session.run.rolloutOf(situation.cluster.helper.clusterId).inProgress(),
+        departing: departingNodes(session, situation.cluster),
     });
     if (upgrade === undefined) return update;
     return isRefusal(upgrade) ? upgrade : { ...update, ...upgrade };
+}
+
+/** The nodes that the program has dropped or replaced. A running removal is left out, because it uses up `maxUnavailable`. */
+export function departingNodes({ run, inputs }: Session, cluster: ClusterFacts): UpgradeSituation["departing"] {
+    const { clusterId } = cluster.helper;
+    // Unlike a controller's record, a worker's Node does not tell that its resource now has another host.
+    const nodeNames = run.program
+        .confirmedReplacements()
+        .filter(({ old, deletesFirst }) => old.role === "worker" && old.clusterId === clusterId && !deletesFirst)
+        .map(({ old }) => old.nodeName);
+    const self = { kind: kindOf(inputs.role), owner: inputs.owner };
+    return exemptDeparting({ nodeNames, memberIds: [] }, self, { ...run.departures(clusterId), inFlight: [] }, cluster);
 }

@@ -7,8 +7,8 @@ import {
     type RemovalSituation,
     type RemovePlan,
 } from "../decide/plans/plan";
-import { installProblems } from "../decide/host/component-versions";
 import { departingControllers } from "../decide/state/departing";
+import { installOf, installProblems } from "../decide/host/component-versions";
 import { isOtherMachine } from "../decide/state/identity";
 import { nodeNameOf, peerAddressOf } from "../decide/host/names";
 import { twinRefusal } from "../decide/host/collisions";
@@ -227,13 +227,15 @@ function rebuildingOn(session: Session, situation: Situation, knowledge: Knowled
 }
 
 /** Nothing is removed that could not come back; how much room there is only its reset tells. */
-function unfitToReturn({ inputs }: Session, { cluster: { helper } }: Situation, host: HostFacts): Refusal | undefined {
-    const { role, k0s } = inputs;
-    const installs = { kind: kindOf(role), version: k0s.version ?? helper.k0sVersion };
-    const tooOld = installProblems(installs, helper.k0sVersion);
+function unfitToReturn({ inputs }: Session, { cluster }: Situation, host: HostFacts): Refusal | undefined {
+    const tooOld = installProblems(installOf(inputs, cluster), cluster);
     const problems = [
         ...tooOld,
-        ...preflightProblems(host, { ...preflightFor(inputs, helper.k0sVersion), minDiskMiB: false }, role),
+        ...preflightProblems(
+            host,
+            { ...preflightFor(inputs, cluster.helper.k0sVersion), minDiskMiB: false },
+            inputs.role,
+        ),
     ];
     if (problems.length === 0) return undefined;
     const what = `it cannot be added again: ${problems.join("; ")}`;

@@ -13,6 +13,7 @@ import type { Plan, Task } from "./reconcile/task";
 import { planWithoutDead, successionOf } from "./remove-dead";
 import type { Session } from "./session";
 import type { Decided } from "./settled";
+import { prepareUpgradeByJoin } from "./start-upgrade";
 import { type LockedSession, onHost, operationOf } from "./under-lock";
 
 type SuccessorPlan = AddOnHost & Plan & { readonly succession: Succession };
@@ -29,7 +30,10 @@ export function additionAfterDead(adding: Addition): Task<SuccessorPlan, Added> 
             });
             return isRefusal(plan) ? plan : { ...plan, succession };
         },
-        prepare: async (session, decided) => adding.prefetch?.beforeJoin(session, decided),
+        prepare: async (session, decided) => {
+            if (decided.plan.steps.kind === "join") await prepareUpgradeByJoin(adding.node, session, decided.situation);
+            await adding.prefetch?.beforeJoin(session, decided);
+        },
         beforeRemovingDead: (decided, locked) => checkSuccessor(adding, decided, locked),
         apply: (decided, locked) => (decided.plan.steps.kind === "join" ? join : add)(adding, decided, locked),
     };

@@ -107,6 +107,8 @@ export interface LockedSession {
     readonly held: HeldLock;
     /** Its node has the turn to be away already, for all of the act. */
     readonly isAway?: true;
+    /** Nodes that this run removes, and that do not count towards `maxUnavailable`. */
+    readonly departing?: readonly string[];
 }
 
 /**
@@ -115,13 +117,14 @@ export interface LockedSession {
  * none waits for ever.
  */
 export function whileAway<T>(
-    { session, isAway }: LockedSession,
+    { session, isAway, departing = [] }: LockedSession,
     { nodeName, cluster }: Situation,
     action: () => Promise<T>,
 ): Promise<T> {
     const { pool } = session.inputs;
     if (pool === undefined || isAway === true) return action();
-    const others = async (): Promise<readonly string[]> => awayIn(pool.name, await session.cluster.kube.nodes());
+    const others = async (): Promise<readonly string[]> =>
+        awayIn(pool.name, await session.cluster.kube.nodes()).filter((name) => !departing.includes(name));
     const limit = mostAway(pool, nodeName, cluster.nodes);
     return withLock(requestFor(session, { away: { pool: pool.name, node: nodeName, limit, others } }), action);
 }

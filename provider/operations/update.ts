@@ -21,6 +21,8 @@ import { nameAgain, rebuildNode } from "./rebuild";
 import { reconcile } from "./reconcile/loop";
 import type { Abandon, Task } from "./reconcile/task";
 import { planWithoutDead, successionOf } from "./remove-dead";
+import { retireOldControllers } from "./retire-controllers";
+import { prepareUpgradeByJoin } from "./start-upgrade";
 import { logOf, type Node, type Session } from "./session";
 import { type LockScope, onHost, operationOf } from "./under-lock";
 import { pooledOperation } from "./upgrade";
@@ -37,6 +39,7 @@ import { needsUpgrade, type OrdinaryUpdate, reportVersion, type Updated, updateW
  */
 export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
     await requireSameCluster(olds, withLogins(given));
+    if (olds.status === "joining" || needsUpgrade(olds, given)) await retireOldControllers(run, withLogins(given));
     const ordinary: OrdinaryUpdate = {
         reconcile: (outs, inputs) => updateOnHost(run, id, outs, inputs),
         store: (outs, inputs) => ({ outs: stored(outs, withLogins(inputs), inputs) }),
@@ -140,6 +143,9 @@ function repair(
                 plan,
                 isBlocked: needsAllVoters,
             });
+        },
+        prepare: async (session, { situation, plan }) => {
+            if (plan.kind === "rebuild") await prepareUpgradeByJoin(node, session, situation);
         },
         apply: async ({ situation, plan }, locked) => {
             switch (plan.kind) {

@@ -13,13 +13,14 @@ import { controllers } from "./add-node";
 import { reconcile, repeat } from "./reconcile/loop";
 import { withAbandonedUpgrade } from "./apply-update";
 import { knowledgeOf } from "./decide";
-import { decideUpgrade, type UpgradePlan } from "./decide-upgrade";
-import { dependentUpgrades } from "./dependents";
+import { decideUpgrade, departingNodes, type UpgradePlan } from "./decide-upgrade";
 import { foundReady } from "./found";
 import { look, type Situation } from "./look";
+import { planWithoutDead, successionOf } from "./remove-dead";
 import type { End } from "./retry-policy";
 import type { Node, Session } from "./session";
 import { type Decided, settled, type Passing } from "./settled";
+import { dependentsToUpgrade } from "./start-upgrade";
 import { ifStillUnreachable } from "./store-while-down";
 import { onHost, operationOf, type LockedSession } from "./under-lock";
 import type { UpdatePlan } from "./decide-update";
@@ -76,7 +77,7 @@ async function checkAndStage(node: Node, olds: NodeOutputs, session: Session): P
 }
 
 async function otherHosts(session: Session, operation: HostOperation): Promise<OtherHosts> {
-    const dependents = await dependentUpgrades(session);
+    const dependents = await dependentsToUpgrade(session, operation.clusterFacts);
     const covered = new Set(dependents.map(({ machine }) => machine.inputs.host));
     return {
         dependents,
@@ -100,8 +101,15 @@ function attemptUpgrade(node: Node, olds: NodeOutputs, onFailure: (error: unknow
     return reconcile<UpgradePlan | Blocked, UpgradeOutcome>(node, {
         action: "upgrade",
         remembered: olds,
-        plan: (session, { situation, record }) =>
-            orBlocked(decideUpgrade(session, situation, knowledgeOf(olds, record), olds)),
+        plan: (session, seen) => {
+            const plan = (situation: Situation): UpgradePlan | Blocked | Refusal =>
+                orBlocked(decideUpgrade(session, situation, knowledgeOf(olds, seen.record), olds));
+            if (inputs.role === "worker") return plan(seen.situation);
+            return planWithoutDead(node, seen.situation, successionOf(session, seen), {
+                plan,
+                isBlocked: ({ kind }) => kind === "upgrade",
+            });
+        },
         apply: async ({ situation, plan }, locked) => {
             if (plan.kind === "blocked") return { deferred: plan.what };
             const operation = upgradeOperation(node, olds, { situation, plan }, locked);
@@ -150,7 +158,12 @@ function upgradeOperation(
     locked: LockedSession,
 ): HostOperation {
     const inputs: NodeInputs = { ...node.inputs, drain: { ...node.inputs.drain, onFailure: "fail" } };
-    return onHost({ ...pooledOperation(node, locked, situation, olds), inputs }, locked.session, plan.host);
+    const departing = departingNodes(locked.session, situation.cluster).nodeNames;
+    return onHost(
+        { ...pooledOperation(node, { ...locked, departing }, situation, olds), inputs },
+        locked.session,
+        plan.host,
+    );
 }
 
 /** An operation in which a worker without `maxUnavailable` waits for the other such workers. */

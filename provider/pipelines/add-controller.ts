@@ -1,4 +1,5 @@
 import type { HostView } from "../adapters/host";
+import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
 import type { CopyPlan } from "../stages/files/copy-files";
@@ -25,6 +26,9 @@ import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { deleteStaleObject } from "../stages/membership/delete-objects";
+import { checkCompatibility } from "../stages/upgrade/compatibility";
+import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
+import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, Result, step } from "./pipeline";
 
 /** A dry run does not know the new member's ID. etcd never assigns this one. */
@@ -38,12 +42,17 @@ export const addController = pipeline(
     (operation: HostOperation, controllers: readonly HostView[], stale?: EtcdMemberObject) => {
         const files = new Result<CopyPlan>({ files: [], directories: [], orphans: [] });
         const memberId = new Result(NO_MEMBER_YET);
+        const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
         return [
             step(checkBeforeJoin, controllers),
+            upgrade && [
+                step(checkCompatibility, { ...upgrade, cluster: operation.cluster }, []),
+                step(checkInheritedDropIns, upgrade),
+            ],
             files.from(planConfiguration),
             runBeforeAdd,
             stale && step(deleteStaleObject, stale),
-            step(backUpBefore, "add"),
+            step(backUpBefore, upgrade?.isFirst === true ? "upgrade" : "add"),
             recordJoin,
             putFiles,
             step(syncConfiguration, files),
@@ -56,11 +65,12 @@ export const addController = pipeline(
             around(withJoinToken, [
                 installService,
                 step(giveOwners, files),
+                upgrade && step(permitMixedVersions, upgrade.to),
                 step(proveJoinable, "starting k0s"),
                 startService,
                 memberId.from(waitForVoter, idsOf(operation)),
             ]),
-            step(finishJoin, memberId),
+            step(finishJoin, memberId, upgrade),
         ];
     },
 );
@@ -69,22 +79,27 @@ export const addController = pipeline(
 export const continueController = pipeline((operation: HostOperation, own: Member) => {
     const others = idsOf(operation).filter((id) => id !== own.id);
     const memberId = new Result(own.id);
+    const planned = upgradeByJoin(operation.inputs, operation.clusterFacts);
+    // The program's version may have changed since the binary was installed.
+    const upgrade = planned?.to === operation.hostFacts.binary?.version ? planned : undefined;
     return [
         () => (operation.progress.memberId = own.id),
+        upgrade && step(permitMixedVersions, upgrade.to),
         stretchLock,
         startService,
         memberId.from(waitForVoter, others),
-        step(finishJoin, memberId),
+        step(finishJoin, memberId, upgrade),
     ];
 });
 
 /** Verifies that the new voter belongs to this cluster, and marks it. */
-const finishJoin = pipeline((_: HostOperation, memberId: bigint) => [
+const finishJoin = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     shortenLock,
     step(verifyEtcdCluster, memberId),
     waitForApi,
     step(waitForEtcdMemberObject, memberId),
     waitForNode,
+    upgrade && step(verifyVersion, upgrade),
     proveLock,
     uncordonNode,
     step(verifyMembership, { added: memberId }),

@@ -5,7 +5,7 @@ import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
 import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
-import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { checkVersionsToInstall, refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
 import type { HostOperation, Installation, Machine } from "../stages/operation";
@@ -35,6 +35,7 @@ export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
 export const prepareUpgrade = pipeline(
     (operation: HostOperation, plan: NodeUpgrade, { dependents, controllers }: OtherHosts) => {
         const { cluster } = operation;
+        const machines = [operation, ...dependents.map(({ machine }) => machine)];
         const source = new Result(helperBinary(operation));
         const stageAndValidate = (change: VersionChange): Steps<Machine> => [
             step(stageUpgrade, change, source),
@@ -53,21 +54,41 @@ export const prepareUpgrade = pipeline(
                     onEach(withSource, stageAndValidate),
                 ),
                 onEach(withoutSource, stageAndValidate),
-                step(supplyImages, dependents),
+                step(supplyImages, machines),
                 plan.isFirst && step(warnAboutCluster, plan),
-                () => warnOfMissingImages(cluster, [operation, ...dependents.map(({ machine }) => machine)], plan.to),
+                () => warnOfMissingImages(cluster, machines, plan.to),
             ]
         );
     },
 );
 
+/** The same for a new controller. It has no binary to share yet, so only the hosts with a source of their own receive one. */
+export const prepareDependents = pipeline(
+    (operation: HostOperation, change: VersionChange, dependents: readonly DependentUpgrade[]) => {
+        const { cluster } = operation;
+        const machines = dependents.map(({ machine }) => machine);
+        const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
+        return [
+            checkVersionsToInstall,
+            onEach(dependents, (own) => step(checkCompatibility, { ...own, cluster }, [])),
+            onEach(withSource, (own) => [
+                step(stageUpgrade, own, helperBinary(operation)),
+                step(validateSettings, own),
+            ]),
+            step(supplyImages, machines),
+            step(warnAboutCluster, change),
+            () => warnOfMissingImages(cluster, machines, change.to),
+        ];
+    },
+);
+
 /** The first upgraded controller rolls k0s's DaemonSets to new images on every node, so no node can wait for its own turn. */
-const supplyImages = pipeline((own: Machine, dependents: readonly DependentUpgrade[]) => {
+const supplyImages = pipeline((_: Machine, machines: readonly Machine[]) => {
     const queue = new Queue(PARALLEL_COPIES);
     const copyInTurn = action((receiver: Installation) => queue.run(() => putFiles(receiver)), putFiles.titles);
     const supply = (machine: Machine): Steps<unknown> =>
         on(bundleReceiver(machine), around<Installation>(stopRolloutOnFailure, [copyInTurn, waitForImport]));
-    return concurrently<unknown>(supply(own), ...dependents.map(({ machine }) => supply(machine)));
+    return concurrently<unknown>(...machines.map(supply));
 });
 
 /** A refusal is never retried or mistaken for an unreachable cluster. */

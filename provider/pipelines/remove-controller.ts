@@ -66,7 +66,7 @@ function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
 }
 
 const leaveAndReset = pipeline(
-    ({ clusterFacts }: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
+    ({ clusterFacts, inputs }: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
         const { member, steps } = removal;
         // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
         const hasDied = watch?.hasEnded === true;
@@ -80,7 +80,8 @@ const leaveAndReset = pipeline(
             ],
             steps.order === "leave-first" && step(waitUntilMarked, removal),
             proveLock,
-            clusterFacts.upgrade && step(releaseUpgradeRecord, member),
+            // A controller whose join at a new version failed may have left the record, although the versions never differed.
+            (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
             // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
             concurrently(
                 !isObjectFirst(removal) && step(deleteObject, removal),

@@ -13,6 +13,7 @@ import {
     withPredecessorAdvice,
 } from "../decide/plans/predecessors";
 import { isRefusal, refuse } from "../decide/plans/refusal";
+import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import { holdsUnknown } from "../model/bag";
 import { ticketOn } from "../model/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
@@ -56,8 +57,13 @@ export async function checkCreate(check: LiveCheck, given: NodeInputs, isCluster
     }
 }
 
-/** A join first removes the dead predecessors that block it (safety.md 25). */
-function withoutDeadPredecessors({ steps, report }: LiveCheck, session: Session, situation: Situation): ClusterFacts {
+/** A join or a controller's upgrade first removes the dead predecessors that block it (safety.md 25). */
+export function withoutDeadPredecessors(
+    { steps, report }: LiveCheck,
+    session: Session,
+    situation: Situation,
+    noun = "its predecessor",
+): ClusterFacts {
     const { cluster, nodeName } = situation;
     const succession = successionOf(session, { situation, record: undefined, held: undefined });
     const { clusterId } = cluster.helper;
@@ -66,7 +72,7 @@ function withoutDeadPredecessors({ steps, report }: LiveCheck, session: Session,
         steps.add({ clusterId, changes: report.name });
     const dead = removableOf(blockingPredecessors(succession, nodeName, cluster), []);
     for (const removes of dead) {
-        report.found(`first removes its predecessor ${removes.host} from the cluster, if that is proven dead`);
+        report.found(`first removes ${noun} ${removes.host} from the cluster, if that is proven dead`);
         steps.add({ clusterId, removes });
     }
     return withoutNodes(cluster, dead);
@@ -106,6 +112,7 @@ function reportCreate(
     if (create.steps.kind === "adopt") return true;
     if (create.steps.kind !== "join") return false;
     if (role !== "worker") steps.add({ clusterId, joins: host });
+    if (upgradeByJoin(session.inputs, cluster) !== undefined) steps.add({ clusterId, changes: report.name });
     return true;
 }
 

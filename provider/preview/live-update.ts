@@ -5,9 +5,10 @@ import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { requireSameCluster } from "../operations/other-cluster";
+import { needsUpgrade } from "../operations/rolling-upgrade";
 import { storeWhileDown } from "../operations/store-while-down";
 import type { NodeOutputs } from "../state/outputs";
-import { describeAdd } from "./live-create";
+import { describeAdd, withoutDeadPredecessors } from "./live-create";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
@@ -16,16 +17,19 @@ export const UPDATE = "the update";
 type Plan = Exclude<NonNullable<DryRun["known"]>["update"], Refusal>;
 
 /** Returns true if the update is known to leave the node's health and version as they are. */
-export async function checkUpdate(
-    { run, steps, report }: LiveCheck,
-    inputs: NodeInputs,
-    old: NodeOutputs,
-): Promise<boolean> {
+export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
+    const { run, steps, report } = check;
     await requireSameCluster(old, withoutWaiting(inputs));
     const earlier = steps.before(old.clusterId);
     return withDryRun(run, withoutWaiting(inputs), old, {
         olds: old,
-        project: (_, { cluster }) => clusterAfter(cluster, earlier),
+        project: (session, situation) => {
+            const cluster = clusterAfter(situation.cluster, earlier);
+            const restarts = inputs.role !== "worker" && needsUpgrade(old, inputs);
+            return restarts
+                ? withoutDeadPredecessors(check, session, { ...situation, cluster }, "the controller")
+                : cluster;
+        },
         use: async ({ known, situation }, session) => {
             const { nodeName, host } = situation;
             if (known === undefined) return false;

@@ -102,6 +102,10 @@ export class InFlight {
         return helperRemoved(host, isRemoved() ? "has removed" : "tried to remove");
     }
 
+    hasRemoved(controller: string): boolean {
+        return this.timesRemoved(controller) > 0;
+    }
+
     /** The returned function reports whether this process has removed the controller since this call. */
     watchRemoval(host: string): () => boolean {
         const before = this.timesRemoved(host);

@@ -104,6 +104,11 @@ export class Program {
             .filter((one) => one.isConfirmed || one.owner === owner);
     }
 
+    /** The replacements that the engine has accepted so far. */
+    confirmedReplacements(): Replacement[] {
+        return [...this.replacements.values()].filter(({ isConfirmed }) => isConfirmed);
+    }
+
     /** Hosts that the program is known to keep. */
     hosts(): string[] {
         return [...this.resources.values()].flatMap(({ host }) => (typeof host === "string" ? [host] : []));

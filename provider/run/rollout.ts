@@ -20,6 +20,7 @@ export class Rollout {
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();
     private readonly queues = new Queues();
+    private retirement: Promise<void> | undefined;
 
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
         try {
@@ -46,6 +47,11 @@ export class Rollout {
             await untilEnded(ahead, node.log);
             return this.inPhase(node, "upgrading", action);
         });
+    }
+
+    /** All workers wait for one removal of the replaced controllers. */
+    retireOnce(removal: () => Promise<void>): Promise<void> {
+        return (this.retirement ??= removal());
     }
 
     stopAt(nodeName: string): void {

@@ -47,7 +47,7 @@ describe("upgrading a node", function () {
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "c1")?.metadata.labels?.["zone"], "a");
     });
 
-    it("runs the steps that inspect lists, and a node that joins meanwhile gets the oldest version", async () => {
+    it("runs the steps that inspect lists, and a worker that joins meanwhile gets the patch release", async () => {
         world = await World.start(["c2", "c3"]);
         const target = upgradeTo(world.sim, NEXT_PATCH);
         const { id, outs } = await world.create("c1", target);
@@ -60,8 +60,8 @@ describe("upgrading a node", function () {
         const steps = await stagesOf(() => world.update("c1", id, outs, target));
         assert.deepEqual(update, { does: "upgrade", steps, notes: [`k0s ${K0S_VERSION} to ${NEXT_PATCH}`] });
 
-        assert.deepEqual((await world.create("w1", target)).outs["drift"], PENDING);
-        assert.deepEqual(world.sim.hosts.map(runningVersion), [NEXT_PATCH, K0S_VERSION, K0S_VERSION, K0S_VERSION]);
+        assert.deepEqual((await world.create("w1", target)).outs["drift"], []);
+        assert.deepEqual(world.sim.hosts.map(runningVersion), [NEXT_PATCH, K0S_VERSION, K0S_VERSION, NEXT_PATCH]);
         world.sim.assertInvariants();
     });
 

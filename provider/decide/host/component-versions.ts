@@ -1,8 +1,11 @@
 import type { MkeConfigObject, PlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
-import type { NodeKind } from "../../model/inputs";
+import { kindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
-import { minorOf, unsupportedVersion } from "../../model/k0s-version";
+import { isOlder, minorOf, unsupportedVersion } from "../../model/k0s-version";
+import { upgradeTarget } from "../../model/upgrade";
+import { upgradeProblem } from "../plans/plan-upgrade";
+import { learnerMayStall } from "../plans/upgrade-by-join";
 import { joinVersion } from "../state/controller-versions";
 
 /** What the comparison is made on. */
@@ -14,7 +17,19 @@ export interface Versions {
     /** undefined where the cluster has none. */
     readonly mkeConfig: MkeConfigObject | undefined;
     /** The k0s that is about to be installed; undefined for a removal. */
-    readonly installs?: { readonly kind: NodeKind; readonly version: string };
+    readonly installs?: Install;
+}
+
+interface Install {
+    readonly kind: NodeKind;
+    readonly version: string;
+    /** The version is the target of `upgrade: "in-place"`. */
+    readonly isTarget?: boolean;
+}
+
+export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, { helper }: ClusterFacts): Install {
+    const version = inputs.k0s.version ?? helper.k0sVersion;
+    return { kind: kindOf(inputs.role), version, isTarget: version === upgradeTarget(inputs) };
 }
 
 /**
@@ -33,7 +48,7 @@ const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
 export function versionConflicts(versions: Versions): string[] {
     const { cluster, nodeName, plans, mkeConfig, installs } = versions;
     return [
-        ...(installs === undefined ? [] : installProblems(installs, joinVersion(cluster))),
+        ...(installs === undefined ? [] : installProblems(installs, cluster)),
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
         ...unfinishedPlans(plans).map(describePlan),
         ...(mkeConfig === undefined ? [] : upgradeProblems(mkeConfig, cluster.nodes, nodeName)),
@@ -45,13 +60,22 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
     return plans.filter(({ state }) => !ENDED_PLANS.has(state));
 }
 
-/** A controller joins with the cluster's own version; a worker's may be older, by minor version also never newer. */
-export function installProblems(installs: NonNullable<Versions["installs"]>, clusters: string): string[] {
-    const unsupported = unsupportedVersion(installs.version);
-    return unsupported === undefined ? differenceFrom(clusters, installs) : [unsupported];
+/** A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor version newer. */
+export function installProblems(installs: Install, cluster: ClusterFacts): string[] {
+    const { kind, version: target, isTarget } = installs;
+    const oldest = joinVersion(cluster);
+    const unsupported = unsupportedVersion(target);
+    if (unsupported !== undefined) return [unsupported];
+    if (isTarget !== true || !isOlder(oldest, target)) return differenceFrom(oldest, installs);
+    const problem = upgradeProblem({ target, cluster, inputs: { role: kind } }, oldest);
+    if (problem !== undefined) return [problem];
+    if (kind === "worker") return differenceFrom(oldest, installs);
+    return learnerMayStall(cluster)
+        ? [`while a controller runs ${oldest}, new ones must join through it; list it in \`cluster.controllers\``]
+        : [];
 }
 
-function differenceFrom(clusters: string, { kind, version }: NonNullable<Versions["installs"]>): string[] {
+function differenceFrom(clusters: string, { kind, version }: Install): string[] {
     if (kind === "controller") {
         return version === clusters ? [] : [`k0s ${version} would be installed, the cluster runs ${clusters}`];
     }

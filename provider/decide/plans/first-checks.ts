@@ -2,7 +2,7 @@ import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
-import type { Versions } from "../host/component-versions";
+import { installOf, type Versions } from "../host/component-versions";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
 import { exemptDeparting } from "../state/departing";
@@ -13,7 +13,7 @@ import { checkGuards } from "./guards";
 
 /** What the first stages of an operation compare, found by one look. */
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "mkeConfig"> {
-    readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s">;
+    readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     readonly departures?: Departures;
 }
 
@@ -24,10 +24,9 @@ export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans"
 export function refuseToBeginAdd({ steps }: AddPlan, host: HostFacts, checked: Checked): Refusal | undefined {
     const { cluster, nodeName, inputs } = checked;
     if (steps.kind !== "join") return refuseVersions(checked);
-    const { role, k0s } = inputs;
-    const unfit = preflightProblems(host, preflightFor(inputs, cluster.helper.k0sVersion), role);
+    const unfit = preflightProblems(host, preflightFor(inputs, cluster.helper.k0sVersion), inputs.role);
     if (unfit.length > 0) return { ...refuse(unfit.join("; "), []), stage: "pre-flight" };
-    const installs = { kind: kindOf(role), version: k0s.version ?? cluster.helper.k0sVersion };
+    const installs = installOf(inputs, cluster);
     return refuseVersions(checked, installs) ?? refuseUnstable(checked, { nodeNames: [nodeName], memberIds: [] });
 }
 

@@ -4,6 +4,7 @@ import { memberAt } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
 import type { Topic } from "../../model/topics";
+import { joinVersion } from "../state/controller-versions";
 import { tracesOf } from "../state/dead";
 import { withoutNodes } from "./predecessors";
 import type { Refusal } from "./refusal";
@@ -36,7 +37,7 @@ export function clusterAfter(cluster: ClusterFacts, { removed, joined }: Members
         ],
         controlNodes: [
             ...rest.controlNodes,
-            ...added.map((name) => ({ name, uid: name, addresses: [name], k0sVersion: undefined })),
+            ...added.map((name) => ({ name, uid: name, addresses: [name], k0sVersion: joinVersion(cluster) })),
         ],
     };
 }

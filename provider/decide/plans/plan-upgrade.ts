@@ -2,11 +2,11 @@ import { memberAt, shareAddress } from "../../model/addresses";
 import type { ClusterFacts, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { type NodeInputs, kindOf } from "../../model/inputs";
-import { isOlder, isBeforeMinor, minorOf } from "../../model/k0s-version";
+import { isOlder, isBeforeMinor, minorOf, minorsBehind } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
 import { upgradePathProblem, UPGRADING_ANNOTATION } from "../../model/upgrade";
 import { CORDON_ANNOTATION } from "../host/names";
-import { clusterProblems, describeMember, type Problem, withNodeTolerance } from "../state/cluster-health";
+import { clusterProblems, describeMember, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
 import { awayIn, mostAway } from "../state/pool";
@@ -26,6 +26,8 @@ export interface UpgradeSituation {
     readonly changesSettings: boolean;
     /** Nodes that this run is upgrading right now. */
     readonly inProgress: readonly string[];
+    /** Nodes that this run removes. They hold up no upgrade, unless a rule needs them gone. */
+    readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
 
 export interface VersionChange {
@@ -89,7 +91,15 @@ function isDue(situation: UpgradeSituation, from: string): boolean {
     return isHealthy && marker !== undefined && marker.operation === undefined && isOlder(from, target);
 }
 
-function upgradeProblem({ target, cluster, inputs }: UpgradeSituation, from: string): string | undefined {
+/** Why a node may not move from this version to the target, by an upgrade or by joining. */
+export function upgradeProblem(
+    {
+        target,
+        cluster,
+        inputs,
+    }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: Pick<NodeInputs, "role"> },
+    from: string,
+): string | undefined {
     if (cluster.mke)
         return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
     const unknown = cluster.members.find(
@@ -111,20 +121,17 @@ function upgradeProblem({ target, cluster, inputs }: UpgradeSituation, from: str
 }
 
 function blockersOf(situation: UpgradeSituation): Problem[] {
-    const { cluster, inputs, nodeName, peerAddress, inProgress, target } = situation;
+    const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
     const isWorker = inputs.role === "worker";
     const own = isWorker ? undefined : memberAt(cluster.members, peerAddress);
     const ignoresWorkers = !isWorker || inputs.pool !== undefined || resumes(situation);
     const exempt = {
-        nodeNames: [nodeName, ...inProgress],
-        memberIds: own === undefined ? [] : [own.id],
+        nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
+        memberIds: own === undefined ? departing.memberIds : [own.id],
         ...(ignoresWorkers && { notReadyWorkers: Infinity }),
     };
-    const [oldest = target] = controllerVersions(cluster);
     const waits = [
-        ...(isWorker && isOlder(oldest, target)
-            ? [`controllers are upgraded first, and one still runs ${oldest}`]
-            : []),
+        ...(isWorker ? olderControllers(situation) : []),
         ...(resumes(situation) ? [] : unfinishedUpgrades(situation)),
         ...exhaustedPool(situation),
     ];
@@ -134,21 +141,36 @@ function blockersOf(situation: UpgradeSituation): Problem[] {
     ];
 }
 
+/** A departing controller counts only if it is a minor version behind: Kubernetes allows any skew between patch releases. */
+function olderControllers({ cluster, target, departing }: UpgradeSituation): string[] {
+    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
+    const oldest =
+        controllerVersions(cluster).find((version) => minorsBehind(version, target) > 0) ??
+        controllerVersions({ ...cluster, members: staying }).find((version) => isOlder(version, target));
+    return oldest === undefined ? [] : [`controllers are upgraded first, and one still runs ${oldest}`];
+}
+
 /** A failed or interrupted upgrade stops the rollout, also in later runs. Controllers never wait for workers. */
-function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress }: UpgradeSituation): string[] {
+function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress, departing }: UpgradeSituation): string[] {
+    const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
     const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
     return cluster.nodes
-        .filter(
-            ({ name, annotations }) =>
-                UPGRADING_ANNOTATION in annotations && name !== nodeName && !inProgress.includes(name),
-        )
+        .filter(({ name, annotations }) => UPGRADING_ANNOTATION in annotations && !exempt.includes(name))
         .filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers))
         .map(({ name }) => `the upgrade of Node ${name} has not completed`);
 }
 
-function exhaustedPool({ inputs: { pool }, cluster: { nodes }, nodeName, inProgress }: UpgradeSituation): string[] {
+function exhaustedPool({
+    inputs: { pool },
+    cluster: { nodes },
+    nodeName,
+    inProgress,
+    departing,
+}: UpgradeSituation): string[] {
     if (pool === undefined) return [];
-    const unavailable = awayIn(pool.name, nodes).filter((name) => !inProgress.includes(name));
+    const unavailable = awayIn(pool.name, nodes).filter(
+        (name) => ![...inProgress, ...departing.nodeNames].includes(name),
+    );
     return unavailable.length < mostAway(pool, nodeName, nodes)
         ? []
         : [`maxUnavailable is used up by ${unavailable.join(", ")}`];

@@ -1,10 +1,10 @@
 import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
-import { compareVersions } from "../../model/k0s-version";
+import { compareVersions, isOlder } from "../../model/k0s-version";
 
 /** The k0s version that the member's ControlNode reports. */
 export function versionOfMember(
-    member: Member,
+    member: Pick<Member, "name" | "peerHosts">,
     { controlNodes }: Pick<ClusterFacts, "controlNodes">,
 ): string | undefined {
     const named = controlNodes.find(({ name }) => name === member.name.toLowerCase());
@@ -18,7 +18,14 @@ export function controllerVersions(cluster: Pick<ClusterFacts, "members" | "cont
     );
 }
 
-/** During an upgrade, nodes join at the version of the oldest healthy controller: join protocols differ between versions. */
+/** The helper's own facts date from the start of the session, and its ControlNode is read for each plan. */
+export function hasHelperBeenUpgraded(cluster: ClusterFacts): boolean {
+    const { memberId, k0sVersion } = cluster.helper;
+    const member = cluster.members.find(({ id }) => id === memberId);
+    return isOlder(k0sVersion, (member && versionOfMember(member, cluster)) ?? k0sVersion);
+}
+
+/** The version that a new node is compared with: during an upgrade, that of the oldest healthy controller. */
 export function joinVersion(cluster: ClusterFacts): string {
     const members = cluster.members.filter(({ health }) => health === "healthy");
     const [oldest] = cluster.upgrade === undefined ? [] : controllerVersions({ ...cluster, members });

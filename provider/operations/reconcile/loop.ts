@@ -2,7 +2,8 @@
 import { requireEngine } from "../../basics/engine";
 import type { LeaveAlone } from "../../decide/plans/plan";
 import { isRefusal, type Refusal } from "../../decide/plans/refusal";
-import { joinVersion } from "../../decide/state/controller-versions";
+import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
+import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
 import { quietSince, untilEnded } from "../../run/in-flight";
 import { isLastController } from "../decide";
 import { look, type OwnHelper, type Situation } from "../look";
@@ -93,6 +94,7 @@ async function changeRound<P extends Plan, T>(node: Node, task: Task<P, T>, sess
     return underLock(session, scope, async (held): Promise<End<T>> => {
         const second = await gatherAndPlan(session, task, { record: held.found, held }, first.outlasted);
         if ("again" in second) return second;
+        if (mayJoin && avoidNewerHelper(node, second.situation)) return { again: "helper-newer" };
         if (isLeaveAlone(second.plan)) return leaveAlone(second.plan, session);
         if (isRefusal(second.plan)) {
             if (second.plan.passesWithOthers !== true || isQuiet()) return { refused: second.plan };
@@ -143,11 +145,12 @@ export async function replan<P extends Plan>(
     return { situation, plan };
 }
 
-/** Nodes join through a controller of the oldest version. Returns true once for each helper that is newer. */
+/** Returns true once for each helper that is too new for this join, or that was upgraded after the session had opened. */
 function avoidNewerHelper(node: Node, { cluster }: Situation): boolean {
-    const { address, k0sVersion } = cluster.helper;
+    const { address } = cluster.helper;
     const { avoidedHelpers = [] } = node;
-    if (k0sVersion === joinVersion(cluster) || avoidedHelpers.includes(address)) return false;
+    const isUnfit = needsOlderHelper(node.inputs, cluster) || hasHelperBeenUpgraded(cluster);
+    if (!isUnfit || avoidedHelpers.includes(address)) return false;
     node.avoidedHelpers = [...avoidedHelpers, address];
     return true;
 }

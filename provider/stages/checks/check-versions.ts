@@ -1,3 +1,4 @@
+import { installOf } from "../../decide/host/component-versions";
 import { unchanged } from "../../decide/plans/refusal";
 import { RefusedError } from "../../basics/errors";
 import type { Operation } from "../operation";
@@ -25,8 +26,8 @@ export async function refuseWhileVersionsMove(operation: Operation): Promise<voi
  * (`installs`; not for a removal), of the controllers among each other, and no upgrade may be under way.
  */
 async function compareVersions(operation: Operation, installs: boolean): Promise<string> {
-    const { cluster, clusterFacts, inputs, kind, nodeName } = operation;
-    const version = inputs.k0s.version ?? clusterFacts.helper.k0sVersion;
+    const { cluster, clusterFacts, inputs, nodeName } = operation;
+    const install = installOf(inputs, clusterFacts);
     const [plans, mkeConfig] = await Promise.all([
         cluster.kube.mke.plans(),
         clusterFacts.mke ? cluster.kube.mke.config() : undefined,
@@ -36,10 +37,10 @@ async function compareVersions(operation: Operation, installs: boolean): Promise
         nodeName,
         plans,
         mkeConfig,
-        ...(installs && { installs: { kind, version } }),
+        ...(installs && { installs: install }),
     };
     const refusal = checkGuards({ versions });
-    if (refusal === undefined) return installs ? version : "alike";
+    if (refusal === undefined) return installs ? install.version : "alike";
     throw new RefusedError({
         stage: "comparing versions",
         host: inputs.host,

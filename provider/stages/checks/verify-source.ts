@@ -7,7 +7,7 @@ import type { HostOperation } from "../operation";
 import { onlyWhere, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
-import { copyFrom, hasOwnSource, helperBinary, putBinary, wrongVersion } from "../files/stage-binary";
+import { hasOwnSource, putJoinBinary, wrongVersion } from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
 
 const STAGE = "verifying the registry";
@@ -36,9 +36,7 @@ export const tryBinarySource = onlyWhere(
         async (operation: HostOperation, deadline: Deadline) => {
             const { inputs, target, cluster } = operation;
             const path = prefetchPath(inputs);
-            await putBinary(operation, path, deadline, () =>
-                copyFrom(helperBinary(operation), operation, path, deadline),
-            );
+            await putJoinBinary(operation, path, deadline);
             const found = await target.k0sVersion(path, deadline);
             await target.removeFiles([path], deadline);
             const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;

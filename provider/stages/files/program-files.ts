@@ -118,7 +118,7 @@ async function bundlesInUse(operation: Installation, paths: readonly string[], d
     const binary = hostFacts.units[kind]?.args[0];
     if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
     const to = inputs.k0s.version;
-    // `withJoinVersion` removes the target while the controllers are older.
+    // `withJoinVersion` removes a worker's target while the controllers are a minor version older.
     if (to === undefined) return bundles;
     // The host's facts may predate the upgrade.
     return isOlder((await target.k0sVersion(binary, deadline)) ?? to, to) ? bundles : [];

@@ -15,6 +15,10 @@ import { downloadRelease } from "./release-binary";
 
 const STAGE = "staging k0s";
 
+const UPGRADE_CONTROLLERS_FIRST =
+    "A worker cannot be a minor version ahead of the controllers, and their binary is for another architecture. " +
+    "Leave this worker out of the program until all controllers are upgraded.";
+
 /** How many hosts one operation supplies at a time, so that each copy gets enough bandwidth to meet `timeouts.binary`. */
 export const PARALLEL_COPIES = 10;
 
@@ -30,9 +34,7 @@ export const stageBinary = milestone(
         const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
         return ensureBinary(operation, wanted, deadline, async (path) => {
             if (prefetched === undefined || (await target.k0sVersion(prefetched, deadline)) !== wanted) {
-                return putBinary(operation, path, deadline, () =>
-                    copyFrom(helperBinary(operation), operation, path, deadline),
-                );
+                return putJoinBinary(operation, path, deadline);
             }
             await target.moveFile(prefetched, path, deadline);
             return "copied in advance";
@@ -40,7 +42,23 @@ export const stageBinary = milestone(
     },
 );
 
-/** The same for the first controller, whose default source is the official release. */
+/** Writes the binary for a join. With `upgrade`, the official release is the fallback if the helper's binary does not fit. */
+export function putJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
+    const { inputs, hostFacts } = operation;
+    const source = helperBinary(operation);
+    const { version = source.version } = inputs.k0s;
+    const fits = source.version === version && source.arch === hostFacts.arch;
+    return putBinary(operation, path, deadline, () => {
+        if (fits || inputs.upgrade === undefined) return copyFrom(source, operation, path, deadline);
+        return downloadRelease(operation, version, path, deadline).catch((error: unknown) => {
+            // `withJoinVersion` has removed the program's source, which holds a version that this worker cannot run yet.
+            if (!(error instanceof CommandError) || inputs.k0s.version !== undefined) throw error;
+            throw new CommandError({ ...error.details, advice: UPGRADE_CONTROLLERS_FIRST });
+        });
+    });
+}
+
+/** Stages the binary of the first controller, whose default source is the official release. */
 export const stageFirstBinary = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,

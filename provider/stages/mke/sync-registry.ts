@@ -144,7 +144,7 @@ async function planCopies(
     const kept: string[] = [];
     for (const path of paths) {
         const sides = seen.get(path);
-        if (sides?.helper.kind !== "file") continue;
+        if (sides?.helper.kind !== "file" || path in operation.inputs.files) continue;
         if (sides.target.kind === "absent" || (isOurs(operation, path) && differ(sides))) {
             files.push({ ...sides.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
         } else if (differ(sides)) {

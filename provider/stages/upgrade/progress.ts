@@ -29,7 +29,7 @@ export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
-        const { cluster, clusterFacts, held, inputs, kind, nodeName } = operation;
+        const { cluster, clusterFacts, held, kind, nodeName } = operation;
         await held.prove();
         if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
         const begun = markerOf(operation.hostFacts)?.operation;
@@ -37,12 +37,19 @@ export const recordUpgrade = stage(
         await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
         if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
             await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
-        if (kind === "worker") return;
-        const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
-        const record: UpgradeRecord = { owner: inputs.owner, versions };
-        await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record) });
+        if (kind === "controller") await permitMixedVersions(operation, to);
     },
 );
+
+export async function permitMixedVersions(
+    { cluster, clusterFacts, held, inputs }: Operation,
+    to: string,
+): Promise<void> {
+    const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
+    const record: UpgradeRecord = { owner: inputs.owner, versions };
+    await held.prove();
+    await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record) });
+}
 
 /** The cluster must report the new version too: the next node decides on that. */
 export const verifyVersion = stage(
@@ -65,9 +72,10 @@ async function outdatedPart(
     { to, binary }: VersionChange,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    const { target, inputs, cluster, nodeName } = operation;
-    const member = ownMember(operation);
-    if (member !== undefined && versionOfMember(member, { controlNodes: await cluster.kube.controlNodes() }) !== to) {
+    const { target, inputs, cluster, kind, nodeName, peerAddress } = operation;
+    // The facts of a join predate its member.
+    const member = ownMember(operation) ?? { name: nodeName, peerHosts: [peerAddress] };
+    if (kind === "controller" && versionOfMember(member, { controlNodes: await cluster.kube.controlNodes() }) !== to) {
         return `the ControlNode does not report ${to}`;
     }
     const kubelet = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;

@@ -40,6 +40,7 @@ function decide(
         repair: { drift: [], action: "nothing", uncordon: false, lookAgain: false },
         changesSettings: false,
         inProgress: [],
+        departing: { nodeNames: [], memberIds: [] },
         ...change,
     });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { nodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
-import { NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
+import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
 import type { World } from "../../world/support/interruption";
 import { describeKilled, type Operation, type State } from "./killing";
 import { everywhere } from "./spread";
@@ -30,12 +30,20 @@ function upgrading(title: string, node: string, settled: readonly string[]): Ope
 
 const LEADER = upgrading("the etcd leader", "c1", ["c2", "c3"]);
 
+const JOINING: Operation = {
+    ...{ title: "a controller that joins at the new version", node: "c3", settled: ["c2"] },
+    run: async (world) => {
+        const { outs } = await world.create("c3", upgradeTo(world.sim, NEXT_PATCH));
+        assert.deepEqual([outs["k0sVersion"], upgradeLeftovers(world.sim)], [NEXT_PATCH, ["pulumi-mke/upgrade"]]);
+    },
+};
+
 describeKilled("an upgrade that is killed at the swap or the restart and run again", [LEADER], (moments) =>
     moments.filter(({ what }) => /swap-binary|service restart/.test(what)),
 );
 
 describeKilled(
     "an upgrade that is killed at any of its changes and run again @long",
-    [LEADER, upgrading("a lone controller", "c1", []), upgrading("a worker", "w1", ["w1"])],
+    [LEADER, upgrading("a lone controller", "c1", []), upgrading("a worker", "w1", ["w1"]), JOINING],
     everywhere,
 );

@@ -1,0 +1,43 @@
+import { shortList } from "../../basics/text";
+import { shareAddress } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import { keyIn } from "../../model/intent";
+import { minorsBehind } from "../../model/k0s-version";
+import { versionOfMember } from "../state/controller-versions";
+import { tracesOf } from "../state/dead";
+import { recordedControllers, type RecordedNode } from "../state/recorded-nodes";
+import { PLANNING_UPGRADE } from "./plan-upgrade";
+import type { Succession } from "./predecessors";
+import { type Refusal, refuse } from "./refusal";
+
+/**
+ * Workers cannot move to a new minor version while an older API server runs. Pulumi deletes last, and shows the state of a deleted entry
+ * of `hosts` only to that delete, so its controller cannot be removed earlier (safety.md 26).
+ */
+export function refuseLateRemovals(
+    component: Pick<NonNullable<Succession["component"]>, "prefix" | "hosts">,
+    workerTargets: readonly string[],
+    cluster: ClusterFacts,
+): Refusal | undefined {
+    const listed = component.hosts.flatMap(({ host }) => host ?? []);
+    const isDeleted = (node: RecordedNode): boolean => {
+        const key = keyIn(component.prefix, node);
+        const isListed = component.hosts.some((one) => one.key === key) || shareAddress([node.host], listed);
+        return key !== undefined && !isListed;
+    };
+    const holdsUpWorkers = (node: RecordedNode): boolean => {
+        const { member } = tracesOf(node, cluster);
+        const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;
+        return version !== undefined && workerTargets.some((target) => minorsBehind(version, target) > 0);
+    };
+    const late = recordedControllers(cluster, []).filter(isDeleted).filter(holdsUpWorkers);
+    if (late.length === 0) return undefined;
+    const what =
+        `Pulumi would remove ${shortList(late.map(({ host }) => host))} only at the end of this run, but the workers cannot move to a ` +
+        "new minor version while an older controller is running";
+    return {
+        ...refuse(what, [], "upgrade-refused"),
+        stage: PLANNING_UPGRADE,
+        advice: "Apply the change of `hosts` with the previous `k0s.version` first, then change the version in a second `pulumi up`.",
+    };
+}

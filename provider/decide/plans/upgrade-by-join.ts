@@ -1,0 +1,32 @@
+/** New nodes that join at the target version of an upgrade (safety.md 26). */
+import type { ClusterFacts } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
+import { isOlder, minorsBehind } from "../../model/k0s-version";
+import { upgradeTarget } from "../../model/upgrade";
+import { controllerVersions, joinVersion } from "../state/controller-versions";
+import { eraOf } from "../state/era";
+import type { Upgrade } from "./plan-upgrade";
+
+type Joiner = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
+
+export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirst">;
+
+/** Undefined unless the node is a controller that would be newer than an existing one. */
+export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJoin | undefined {
+    const [from, to] = [joinVersion(cluster), upgradeTarget(inputs)];
+    if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
+    return { from, to, binary: inputs.k0s.installPath, isFirst: !controllerVersions(cluster).includes(to) };
+}
+
+/** From k0s 1.35.5, the helper adds a learner, which an older k0s leader never promotes. A newer k0s can join through an older helper. */
+export function learnerMayStall(cluster: ClusterFacts): boolean {
+    return eraOf(cluster.helper.k0sVersion) === "C" && eraOf(joinVersion(cluster)) !== "C";
+}
+
+/** Whether the node should join through a controller of the oldest version instead of the present helper. */
+export function needsOlderHelper(inputs: Joiner, cluster: ClusterFacts): boolean {
+    const [helper, oldest] = [cluster.helper.k0sVersion, joinVersion(cluster)];
+    if (helper === oldest) return false;
+    if (helper !== upgradeTarget(inputs)) return true;
+    return inputs.role === "worker" ? minorsBehind(oldest, helper) > 0 : learnerMayStall(cluster);
+}
