@@ -56,7 +56,9 @@ export class Drain {
             if (isFirstRound || !wouldReturn) this.selected.add(uid);
         }
         if (!isFirstRound) arrived.forEach(({ ownerUid }) => this.lateOwners.add(ownerUid));
-        return { pods: present.filter(isSelected), returned: present.filter((pod) => !isSelected(pod)) };
+        // A DaemonSet's pod has not returned: it has just terminated, for example in a rollout.
+        const returned = present.filter((pod) => !isSelected(pod) && pod.ownerKind !== "DaemonSet");
+        return { pods: present.filter(isSelected), returned };
     }
 
     private outcome(lost: readonly PodObject[], returned: readonly PodObject[]): Outcome {

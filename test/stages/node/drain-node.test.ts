@@ -158,6 +158,15 @@ describe("draining a node", () => {
         });
     }
 
+    it("does not warn about a DaemonSet pod that a rollout terminates during the drain", async () => {
+        const evict = async (): Promise<Eviction> => {
+            world.kube.pods = [pod("agent", { ownerKind: "DaemonSet", phase: "Succeeded", toleratesCordon: true })];
+            return "accepted";
+        };
+        const world: Scene = draining([pod("web")], {}, { evict });
+        assert.equal(await drain(world, 5), "1 pod evicted");
+    });
+
     it("waits for pods on a Node that is NotReady only for lack of a CNI", async () => {
         const world = draining([pod("web", { deleting: true })]);
         const notReadyReason = "container runtime network not ready";
