@@ -48,15 +48,6 @@ describeEngine("a patch upgrade with other edits in one run @long", (start) => {
         assert.deepEqual(restarted(scene), ["w2"]);
     });
 
-    it("replaces a dead controller and a dead worker, and drops another dead worker, within maxUnavailable", async () => {
-        const scene = await start(["c2", "c3", "c4", "w1", "w2", "w3", "w4"], BALANCED);
-        const settings = { plane: PERMITTED, pool: { ...PERMITTED, maxUnavailable: 1 } };
-        await adopt(scene, { controllers: ABC, workers: { a: "w1", b: "w2", c: "w3" }, ...settings });
-        await powerOff(scene, "c3", "w2", "w3");
-        const controllers = { ...ABC, c: "c4" };
-        await converge(scene, NEXT_PATCH, { controllers, workers: { a: "w1", b: "w4" }, ...settings });
-    });
-
     it("adds one controller and drops another, which is not upgraded first", async () => {
         const scene = await start(["c2", "c3", "c4", "w1"], BALANCED);
         await adopt(scene, { controllers: ABC, workers: ["w1"] });
@@ -64,6 +55,22 @@ describeEngine("a patch upgrade with other edits in one run @long", (start) => {
         assert.deepEqual(restarted(scene), ["c1", "c2", "w1"]);
     });
 });
+
+describeEngine(
+    "a patch upgrade that leaves two controllers for a while @long",
+    (start) => {
+        it("replaces a dead controller and a dead worker, and drops another dead worker, within maxUnavailable", async () => {
+            const scene = await start(["c2", "c3", "c4", "w1", "w2", "w3", "w4"], BALANCED);
+            const settings = { plane: PERMITTED, pool: { ...PERMITTED, maxUnavailable: 1 } };
+            await adopt(scene, { controllers: ABC, workers: { a: "w1", b: "w2", c: "w3" }, ...settings });
+            await powerOff(scene, "c3", "w2", "w3");
+            const controllers = { ...ABC, c: "c4" };
+            await converge(scene, NEXT_PATCH, { controllers, workers: { a: "w1", b: "w4" }, ...settings });
+        });
+    },
+    // The successor waits for the first controller, which therefore restarts as one of two voters.
+    /no quorum at/,
+);
 
 describeEngine(
     "a minor upgrade with other edits in one run @long",

@@ -57,7 +57,7 @@ export class WorkerDaemon extends K0sDaemon {
             );
         }
         const server = known === undefined ? httpsUrl(token?.host ?? "", token?.port ?? 0) : serverIn(known);
-        const cluster = this.clusterAt(server);
+        const cluster = this.clusterAt(server) ?? (known === undefined ? undefined : this.cachedCluster(known));
         const accepted = known !== undefined || (token !== undefined && cluster?.accepts(token) === true);
         if (cluster === undefined || !accepted) {
             this.unit.log(`failed to reach the API server ${server}`);
@@ -103,6 +103,13 @@ export class WorkerDaemon extends K0sDaemon {
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
         return this.world.clusters.find((one) => one.daemonAt(route.host) !== undefined && one.etcd.works);
+    }
+
+    /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */
+    private cachedCluster(known: string): SimCluster | undefined {
+        const own = this.world.clusters.find((one) => one.pki.ca === caIn(known) && hasNodeLocal(one));
+        const servers = [...(own?.daemons ?? [])].map(({ config }) => tokenServer(config, "worker"));
+        return servers.map(({ host, port }) => this.clusterAt(httpsUrl(host, port))).find((one) => one === own);
     }
 
     private tokenText(): string | undefined {
