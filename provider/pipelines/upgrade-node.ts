@@ -1,6 +1,7 @@
 import { MkeError } from "../basics/errors";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { checkVersions } from "../stages/checks/check-versions";
+import { checkFiles, putFiles } from "../stages/files/program-files";
 import { backUpBefore } from "../stages/membership/backup";
 import type { HostOperation } from "../stages/operation";
 import { swapBinary } from "../stages/upgrade/binary";
@@ -27,6 +28,8 @@ export const upgradeNode = pipeline((_: HostOperation, plan: NodeUpgrade) => [
                 replaceBinary: step(swapBinary, plan),
                 stopped: plan.repair.action === "start",
             }),
+        // The new version already runs, and a changed file, such as an image bundle, may be what it lacks.
+        !plan.restart && plan.changes.files && [checkFiles, putFiles],
         step(verifySwitched, plan),
         completeUpgrade,
     ]),

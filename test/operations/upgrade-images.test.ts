@@ -4,6 +4,7 @@ import type { Bag } from "../../provider/model/bag";
 import { newRun } from "../world/support/provider";
 import { CORRUPT_BUNDLE } from "../world/sim/programs/material";
 import { K0S_VERSION } from "../world/sim";
+import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { World } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
@@ -103,6 +104,26 @@ describe("image bundles in an upgrade", function () {
         newRun();
         await updateController(inputs);
         assert.deepEqual(imagesOn("w1"), ["new", "old"]);
+    });
+
+    it("resumes a failed upgrade by copying the bundle with the missing image", async () => {
+        const target = await start();
+        const { sim } = world;
+        const w1 = sim.find("w1");
+        await update("c1", target);
+        addDaemonSet(sim.cluster, "kube-proxy");
+        w1.missingImages.add("kube-proxy");
+        const quick = { ...target, timeouts: { ready: 2 } };
+        await assert.rejects(update("w1", quick), /ErrImageNeverPull/);
+
+        sim.onEvent(({ what }) => {
+            if (what === "upload-finish" && w1.missingImages.delete("kube-proxy"))
+                syncSystemPods(sim.cluster, w1, "w1");
+        });
+        newRun();
+        await update("w1", { ...quick, ...bundle("b.tar", "new") });
+        assert.equal(nodes.w1.outs["k0sVersion"], NEXT_PATCH);
+        assert.deepEqual(imagesOn("w1"), ["new"]);
     });
 
     it("restarts nothing while a worker's k0s cannot import its bundle", async () => {
