@@ -10,6 +10,7 @@ import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, profileIn } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";
+import { describeRenamed, renamedTo } from "../../decide/state/renamed";
 import { runsWorker } from "../../decide/state/role";
 import type { HostFacts } from "../../model/host";
 import { isOlder } from "../../model/k0s-version";
@@ -54,6 +55,7 @@ export const checkCompatibility = stage(
         const problems = await Promise.all([
             Promise.resolve(preflight.problems),
             Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to) ?? []),
+            Promise.resolve(renameProblems(hostFacts)),
             programFileProblems(operation, upgrade),
             hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
             ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
@@ -73,6 +75,14 @@ export const checkCompatibility = stage(
         });
     },
 );
+
+/** A dependent's own plan refuses this too, but only after the controllers have restarted. */
+function renameProblems(host: HostFacts): string[] {
+    const nodeName = markerOf(host)?.nodeName;
+    if (nodeName === undefined) return [];
+    const name = renamedTo(host, nodeName);
+    return name === undefined ? [] : [`${describeRenamed(name, nodeName)} (restore the host name)`];
+}
 
 async function peerProblems(
     operation: Machine,

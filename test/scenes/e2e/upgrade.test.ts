@@ -55,6 +55,9 @@ describeEngine("a rolling upgrade of components", (start) => {
             };
         await engine.up(withPool(K0S_VERSION));
         await assert.rejects(engine.up(withPool(NEXT_PATCH, K0S_VERSION)), /pool-early: cannot be upgraded/);
+        sim.find("w1").hostName = "other";
+        await assert.rejects(engine.up(withPool(NEXT_PATCH)), /pool-early: cannot be upgraded: .*renamed to other/);
+        sim.find("w1").hostName = "w1";
         assert.deepEqual(sim.events.filter(isRestart), []);
         assert.match(engine.output.join(""), /pool-late: warning: not checked before the controllers/);
 
