@@ -64,18 +64,19 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
 export function installProblems(installs: Install, cluster: ClusterFacts): string[] {
     const { kind, version: target, isTarget } = installs;
     const oldest = joinVersion(cluster);
-    const unsupported = unsupportedVersion(target);
-    if (unsupported !== undefined) return [unsupported];
-    if (isTarget !== true || !isOlder(oldest, target)) return differenceFrom(oldest, installs);
-    const problem = upgradeProblem({ target, cluster, inputs: { role: kind } }, oldest);
+    if (isTarget !== true || !isOlder(oldest, target)) return joinVersionProblems(installs, oldest);
+    const problem = unsupportedVersion(target) ?? upgradeProblem({ target, cluster, inputs: { role: kind } }, oldest);
     if (problem !== undefined) return [problem];
-    if (kind === "worker") return differenceFrom(oldest, installs);
+    if (kind === "worker") return joinVersionProblems(installs, oldest);
     return learnerMayStall(cluster)
         ? [`while a controller runs ${oldest}, new ones must join through it; list it in \`cluster.controllers\``]
         : [];
 }
 
-function differenceFrom(clusters: string, { kind, version }: Install): string[] {
+/** For a join that is no upgrade. `clusters`: the cluster's version. */
+export function joinVersionProblems({ kind, version }: Install, clusters: string): string[] {
+    const unsupported = unsupportedVersion(version);
+    if (unsupported !== undefined) return [unsupported];
     if (kind === "controller") {
         return version === clusters ? [] : [`k0s ${version} would be installed, the cluster runs ${clusters}`];
     }

@@ -4,7 +4,7 @@ import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { refuseOtherArchitecture } from "../host/architecture";
 import { nameCollisions, refuseName, twinRefusal } from "../host/collisions";
-import { installProblems } from "../host/component-versions";
+import { joinVersionProblems } from "../host/component-versions";
 import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, objectNameOf, peerAddressOf } from "../host/names";
 import { type ClockLook, preflightFor, preflightProblems } from "../host/preflight";
@@ -79,7 +79,7 @@ function refuseBinary(
     clusters: string,
 ): Refusal | undefined {
     const { version = clusters } = inputs.k0s;
-    const problems = installProblems({ kind: kindOf(inputs.role), version }, clusters);
+    const problems = joinVersionProblems({ kind: kindOf(inputs.role), version }, clusters);
     if (problems.length > 0) return { ...refuse(problems.join("; "), []), advice: "Correct `k0s.version`." };
     return copiesBinary === true && host.binary?.version !== version ? refuseOtherArchitecture(host, first) : undefined;
 }
