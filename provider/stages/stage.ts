@@ -135,7 +135,7 @@ async function logged<E extends End>(
     };
     try {
         const end = await tellingProgress(progressLog, name, limit, body);
-        const outcome = end instanceof Answer ? end.outcome : (end as Outcome);
+        const outcome = end instanceof Answer ? end.outcome : end;
         const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
         log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
         return end;

@@ -3,7 +3,7 @@ import { isBeforeMinor } from "../../model/k0s-version";
 import type { Balancer } from "../../model/network";
 import { type Refusal, refuse } from "../plans/refusal";
 
-/** Go's names; k0s's docs/nllb.md lists them. */
+/** Go's names, as in k0s's page on node-local load balancing. */
 const WITHOUT_ENVOY = ["arm", "riscv64"];
 
 type Located = Pick<HostFacts, "address" | "arch">;

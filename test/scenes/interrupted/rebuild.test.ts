@@ -219,7 +219,8 @@ describe("a node that was lost behind our back", function () {
             const outs = await world.refresh("c3", made);
             const before = writes();
             world.sim.find("c2").powerOff();
-            await assert.rejects(world.update("c3", made.id, outs), /quorum|no usable|cannot be added again/);
+            // Without quorum nothing proves that the old node is dead, so the new host key is not accepted.
+            await assert.rejects(world.update("c3", made.id, outs), { name: "HostKeyError" });
             assert.deepEqual(writes(), before);
             assert.equal(world.sim.members().length, 3);
         });
