@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { MkeError } from "../basics/errors";
 import { NODE_FIELDS } from "../inputs/schema";
-import type { Bag } from "../model/bag";
+import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
 import type { GivenInputs } from "../model/inputs";
 import { InitFailure, type NodeOutputs, withAddedDrift } from "./outputs";
 
@@ -37,15 +37,16 @@ export function storingDrift(error: unknown, { id, given, outs, drift }: FailedU
 
 /** Pulumi encrypts an output only if the new input at its path is secret. Whether an old value was secret is unknown here. */
 function withOldInputsSecret(outs: Bag, given: Bag): Bag {
-    const isOld = (name: string, value: unknown): boolean =>
-        name in NODE_FIELDS.controller &&
-        !["nodeName", "owner"].includes(name) &&
-        value !== undefined &&
-        !isDeepStrictEqual(value, given[name]);
+    const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
     return Object.fromEntries(
-        Object.entries(outs).map(([name, value]) => [
-            name,
-            isOld(name, value) ? { ...SECRET_SIGNATURE, value } : value,
-        ]),
+        Object.entries(outs).map(([name, value]) => [name, isInput(name) ? markChanged(value, given[name]) : value]),
     );
+}
+
+/** Marks scalars only: the engine (observed in 3.274) drops the mark of a secret map in a provider's outputs. */
+function markChanged(old: unknown, current: unknown): unknown {
+    if (isMissing(old) || isDeepStrictEqual(old, current)) return old;
+    if (Array.isArray(old)) return old.map((item: unknown) => markChanged(item, undefined));
+    if (!isBag(old)) return { ...SECRET_SIGNATURE, value: old };
+    return Object.fromEntries(Object.entries(old).map(([key, item]) => [key, markChanged(item, bagOf(current)[key])]));
 }

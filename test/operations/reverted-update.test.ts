@@ -129,7 +129,7 @@ describe("reverting a failed update", function () {
         const update = world.update("w1", made.id, outs, { environment: { A: "1" }, timeouts: { ready: 3 } });
         const failed = await storedAfter(update, /old settings were restored, and k0s runs/);
         await assert.rejects(update, ({ properties }: { properties: Bag }) => {
-            assert.deepEqual(properties["environment"], { ...SECRET_SIGNATURE, value: good.environment });
+            assert.deepEqual(properties["environment"], { PASSWORD: { ...SECRET_SIGNATURE, value: "old" } });
             return true;
         });
         assert.deepEqual(failed["drift"], [FAILED_UPDATE]);

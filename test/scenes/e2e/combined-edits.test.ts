@@ -20,17 +20,6 @@ async function converge(scene: Scene, edit: Edit): Promise<void> {
 }
 
 describeEngine("combined edits in one run @long", (start) => {
-    it("changes k0sConfig and drops a dead controller", async () => {
-        const scene = await start(["c2", "c3"], BALANCED);
-        await adopt(scene, { controllers: ABC, plane: PERMITTED });
-        await powerOff(scene, "c3");
-        const voters = watchVoters(scene);
-        const k0sConfig = { spec: { api: { extraArgs: { "max-requests-inflight": "500" } } } };
-        await converge(scene, { controllers: AB, plane: { ...PERMITTED, k0sConfig } });
-        assert.deepEqual(voters, [3, 2]);
-        assert.match(scene.sim.find("c2").files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
-    });
-
     for (const [permission, settings] of [
         ["without", {}],
         ["with", PERMITTED],
@@ -63,6 +52,24 @@ describeEngine("combined edits in one run @long", (start) => {
         assert.deepEqual(nodeNames(scene), ["c1", "c2"]);
     });
 });
+
+describeEngine(
+    "a restart beside a dropped, dead controller @long",
+    (start) => {
+        it("changes k0sConfig and drops a dead controller", async () => {
+            const scene = await start(["c2", "c3"], BALANCED);
+            await adopt(scene, { controllers: ABC, plane: PERMITTED });
+            await powerOff(scene, "c3");
+            const voters = watchVoters(scene);
+            const k0sConfig = { spec: { api: { extraArgs: { "max-requests-inflight": "500" } } } };
+            await converge(scene, { controllers: AB, plane: { ...PERMITTED, k0sConfig } });
+            assert.deepEqual(voters, [2]);
+            assert.match(scene.sim.find("c2").files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
+        });
+    },
+    // Two controllers remain, and neither has quorum while the other restarts.
+    /no quorum at/,
+);
 
 describeEngine(
     "destroy with a dead first controller @long",

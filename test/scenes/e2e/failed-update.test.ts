@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { FAILED_UPDATE } from "../../../provider/state/failed-update";
 import { isRestart } from "../../world/support/upgrade";
@@ -7,7 +8,10 @@ import { describeEngine } from "./scene";
 describeEngine("a failed update", (start) => {
     it("stays in drift without exposing a secret that the program has dropped @long", async () => {
         const { sim, engine, program } = await start(["w1"]);
-        const good = program([], ["w1"], { environment: { PASSWORD: "planted-secret" } });
+        const good = program([], ["w1"], {
+            environment: { PASSWORD: "planted-secret" },
+            hooks: { afterRemove: [secret("echo planted-secret")] },
+        });
         await engine.up(good);
         sim.onEvent((event) => {
             const w1 = sim.find("w1");
@@ -17,6 +21,7 @@ describeEngine("a failed update", (start) => {
         await assert.rejects(engine.up(bad), /waiting for kubelet/);
         sim.onEvent(undefined);
         assert.deepEqual((await engine.outputsOf("w1")).drift, [FAILED_UPDATE]);
+        await engine.refresh();
         assert.doesNotMatch(await engine.stateFiles(), /planted-secret/);
 
         assert.deepEqual((await engine.up(good)).changes, { same: 1, update: 1 });

@@ -43,7 +43,7 @@ describeEngine(
 );
 
 describeEngine("a worker whose removal is skipped", (start) => {
-    it("with its machine leaves a Node behind, which the next join names @long", async () => {
+    it("with its machine leaves a Node behind, which does not block the next join @long", async () => {
         const scene = await start(["c2", "w2"]);
         const { sim, engine } = scene;
         sim.addSettled("c2", "controller+worker");
@@ -66,14 +66,9 @@ describeEngine("a worker whose removal is skipped", (start) => {
             assert.deepEqual(await engine.refresh(), { same: 2 });
 
             sim.host("c3", { address: "10.77.0.14" });
-            await assert.rejects(
-                engine.up(program(false, ["c2", "c3"])),
-                /Node w2 is NotReady.*\n?.*unhealthy-bystander/s,
-            );
-            assert.deepEqual(writesOn(sim, "c3"), []);
-            sim.cluster.store.delete(RESOURCES.nodes, "w2");
             await engine.up(program(false, ["c2", "c3"]));
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
+            assert.ok(sim.cluster.store.get(RESOURCES.nodes, "w2"));
         } finally {
             cloud.close();
         }

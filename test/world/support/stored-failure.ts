@@ -5,9 +5,9 @@ import { SECRET_SIGNATURE } from "../../../provider/state/failed-update";
 /** The engine passes outputs back to a dynamic provider as plain values. */
 export function withoutSecretMarks(outs: Bag): Bag {
     const isSecret = (value: unknown): boolean => Object.keys(SECRET_SIGNATURE).every((key) => key in bagOf(value));
-    return Object.fromEntries(
-        Object.entries(outs).map(([name, value]) => [name, isSecret(value) ? bagOf(value)["value"] : value]),
-    );
+    return JSON.parse(JSON.stringify(outs), (_key, value: unknown) =>
+        isSecret(value) ? bagOf(value)["value"] : value,
+    ) as Bag;
 }
 
 /** The outputs that Pulumi stores after the update has failed with this message. */
