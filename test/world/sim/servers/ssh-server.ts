@@ -95,7 +95,10 @@ export class SshServer {
         const { host } = this;
         if (ready !== undefined) channel.write(`${ready}\n`);
         if (task.kind === "program") {
-            const program = decodeProgram((await input.rest()).toString());
+            const text = (await input.rest()).toString();
+            // The client's deadline can expire between opening the channel and sending the script.
+            if (text === "") return exit(channel, 1);
+            const program = decodeProgram(text);
             if (isUnguarded(program))
                 host.world.events.add("problem", `${program.name} runs on any machine`, { host: host.name });
             const { exitCode, stdout, stderr } = await runProgram(host, program);
