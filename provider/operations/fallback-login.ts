@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { Deadline } from "../basics/deadline";
-import { defined } from "../basics/defined";
 import { HostKeyError, MkeError } from "../basics/errors";
 import type { NodeInputs } from "../model/inputs";
+import { withLogin } from "../run/permissions";
 import { probePaths } from "./layout";
 import { glanceSeconds, logOf, type Node, openTarget } from "./session";
 
@@ -15,7 +15,7 @@ export async function withWorkingLogin(node: Pick<Node, "inputs" | "state" | "ru
     const { hostKey = state.hostKey, ...stored } = inputs.connection;
     const shared = run.declarations.siblingConnection(inputs);
     if (shared === undefined || hostKey === undefined || isDeepStrictEqual(shared, stored)) return inputs;
-    const current = { ...inputs, connection: { ...shared, ...defined({ hostKey: inputs.connection.hostKey }) } };
+    const current = withLogin(inputs, shared);
     const failure = await loginFailure(node);
     if (failure === undefined || failure instanceof HostKeyError) return inputs;
     if ((await loginFailure({ inputs: current, state })) !== undefined) return inputs;

@@ -29,6 +29,8 @@ const RETRY_POLICIES = {
     "helper-joins": { times: { change: 24, read: 1 }, message: lookingAgain },
     /** The helper is already upgraded. Each controller is passed over at most once. */
     "helper-newer": { times: ALWAYS },
+    /** The program has dropped the only usable controllers and changed the credentials at once. */
+    "stored-login": { times: ONCE },
     /** The node is the only controller, and had to be started. */
     "started-alone": { times: ONCE },
     /** Other operations of this run come first, and may change the plan. */

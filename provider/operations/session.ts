@@ -12,6 +12,7 @@ import type { ControllerAddress, NodeInputs } from "../model/inputs";
 import { type Log, prefixedLog } from "../basics/log";
 import { tellingProgress } from "../basics/progress";
 import type { DepartingNode } from "../model/intent";
+import { withLogin } from "../run/permissions";
 import type { TrackedNode } from "../run/in-flight";
 import type { Run } from "../run/run";
 import type { Progress } from "../stages/operation";
@@ -25,6 +26,8 @@ export interface Node extends TrackedNode {
     progress: Progress;
     /** Controllers to try last as its helper. */
     avoidedHelpers?: readonly string[];
+    /** Controllers that only the state lists are tried with the program's current credentials. */
+    usesCurrentLogin?: boolean;
     /** Hosts of the dead nodes whose removal this operation has attempted. */
     removedFirst?: readonly string[];
 }
@@ -33,7 +36,7 @@ export interface Node extends TrackedNode {
 export type DeadNode = Node & { readonly identity: DepartingNode };
 
 /** Who looks for a controller. */
-type Asker = Pick<Node, "inputs" | "run" | "state" | "avoidedHelpers">;
+type Asker = Pick<Node, "inputs" | "run" | "state" | "avoidedHelpers" | "usesCurrentLogin">;
 
 /** A look is content with one controller's word; before a change all that answer must agree (safety.md 1). */
 export type Purpose = "read" | "change";
@@ -177,12 +180,14 @@ export async function clusterElsewhere(
  * process removes.
  */
 export function candidatesFor(
-    { inputs, run, avoidedHelpers = [] }: Asker,
+    { inputs, run, avoidedHelpers = [], usesCurrentLogin = false }: Asker,
     clusterId: string | undefined,
 ): ControllerAddress[] {
     const { host, cluster } = inputs;
     const listed = cluster.controllers.map((controller) => controller.host);
-    const all = [...cluster.controllers, ...run.controllers.of(clusterId, [host, ...listed])];
+    const current = usesCurrentLogin ? cluster.controllers[0]?.connection : undefined;
+    const unlisted = run.controllers.of(clusterId, [host, ...listed]).map((one) => withLogin(one, current));
+    const all = [...cluster.controllers, ...unlisted];
     const rank = ({ host: one }: ControllerAddress): number =>
         run.inFlight.isLeaving(one) ? 2 : Number(avoidedHelpers.includes(one));
     return all.sort((a, b) => rank(a) - rank(b));

@@ -27,7 +27,9 @@ export class Permissions {
     /** The inputs of a removal: those in state, and what the program of this process says of the same resource. */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
         const now = this.said.get(keyOf(kind, inputs.owner));
-        const controllers = inputs.cluster.controllers.map((controller) => withLogin(controller, this.logins));
+        const controllers = inputs.cluster.controllers.map((controller) =>
+            withLogin(controller, this.logins.get(controller.host)),
+        );
         const current = { ...inputs, cluster: { ...inputs.cluster, controllers } };
         return now === undefined ? current : withCurrentSettings(current, now);
     }
@@ -58,10 +60,12 @@ export function namedUnreachable(): string[] {
 /** Stored inputs with the permissions, limits and credentials of `now`. Values that it lacks or does not know yet stay as stored. */
 export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
     const logins = loginsIn(now);
-    const controllers = stored.cluster.controllers.map((controller) => withLogin(controller, logins));
+    const controllers = stored.cluster.controllers.map((controller) =>
+        withLogin(controller, logins.get(controller.host)),
+    );
     const [lock, preflight] = [known(now["lock"], "adoptStale"), known(now["preflight"], "maxNotReadyWorkers")];
     return {
-        ...withLogin(stored, logins),
+        ...withLogin(stored, logins.get(stored.host)),
         ...known(now, "onUnreachable"),
         ...known(now, "allowStrandedWorkers"),
         ...known(now, "waitFor"),
@@ -81,8 +85,7 @@ function loginsIn({ host, connection, cluster }: Bag): Map<string, Connection> {
 }
 
 /** The host key stays the one in state: the removal is about the machine that showed it. */
-function withLogin<T extends ControllerAddress>(before: T, logins: ReadonlyMap<string, Connection>): T {
-    const login = logins.get(before.host);
+export function withLogin<T extends ControllerAddress>(before: T, login: Connection | undefined): T {
     if (login === undefined) return before;
     const { hostKey: _, ...connection } = login;
     const { hostKey } = before.connection;

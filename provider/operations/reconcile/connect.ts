@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
 import { untilEnded } from "../../run/in-flight";
@@ -27,10 +28,19 @@ export async function connect<T>(
         if (purpose === "change" && run.inFlight.hasClaimed(others))
             return { again: "helper-joins", error, first: () => sleep(JOIN_PAUSE, undefined) };
         // If the last two controllers are both removed, the second may start while the first is leaving.
-        const candidates = candidatesFor(node, state.clusterId ?? inputs.cluster.id).map(({ host }) => host);
-        const leaving = (): string[] => run.inFlight.halfRemoved(candidates);
+        const clusterId = state.clusterId ?? inputs.cluster.id;
+        const candidates = candidatesFor(node, clusterId);
+        const leaving = (): string[] => run.inFlight.halfRemoved(candidates.map(({ host }) => host));
         if (leaving().length > 0)
             return { again: "helpers-leaving", error, first: () => untilEnded(leaving, logOf(inputs)) };
+        const isRejected = purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
+        if (
+            isRejected &&
+            !isDeepStrictEqual(candidates, candidatesFor({ ...node, usesCurrentLogin: true }, clusterId))
+        ) {
+            node.usesCurrentLogin = true;
+            return { again: "stored-login", error };
+        }
         if (!(error instanceof LoneControllerError) || purpose === "read" || state.token === undefined) throw error;
         const plan = await decideAlone(node, { ...state, token: state.token }, error);
         if (plan.kind === "start") return { again: "started-alone", error, first: plan.run };
