@@ -135,7 +135,7 @@ async function logged<E extends End>(
     };
     try {
         const end = await tellingProgress(progressLog, name, limit, body);
-        const outcome = end instanceof Answer ? end.outcome : end;
+        const outcome = outcomeOf(end);
         const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
         log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
         return end;
@@ -143,6 +143,10 @@ async function logged<E extends End>(
         log.line(`${name} … failed after ${elapsed()}`, "quiet");
         throw error;
     }
+}
+
+function outcomeOf(end: End): Outcome {
+    return end instanceof Answer ? end.outcome : end;
 }
 
 /** The stage only where the condition holds; else it is left out, without a line. */

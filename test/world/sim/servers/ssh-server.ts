@@ -97,7 +97,10 @@ export class SshServer {
         if (task.kind === "program") {
             const text = (await input.rest()).toString();
             // The client's deadline can expire between opening the channel and sending the script.
-            if (text === "") return exit(channel, 1);
+            if (text === "") {
+                exit(channel, 1);
+                return;
+            }
             const program = decodeProgram(text);
             if (isUnguarded(program))
                 host.world.events.add("problem", `${program.name} runs on any machine`, { host: host.name });
