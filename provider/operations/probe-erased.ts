@@ -1,6 +1,6 @@
 import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
-import { MkeError } from "../basics/errors";
+import { optional } from "../basics/optional";
 import { isErasedHostOf } from "../decide/state/dead";
 import { shareAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
@@ -20,12 +20,9 @@ export async function withErasedMembers({ inputs, run }: Session, cluster: Clust
     const healthy = others.filter(({ health }) => health === "healthy").flatMap(({ peerHosts }) => peerHosts);
     const probe = async ({ host, connection }: ControllerAddress): Promise<HostFacts[]> => {
         if (shareAddress([host], [inputs.host, ...healthy]) || run.silent.has(host)) return [];
-        try {
-            return [await openHost(host, connection).probe(probePaths(inputs), Deadline.afterSeconds(PROBE_SECONDS))];
-        } catch (error) {
-            if (error instanceof MkeError) return [];
-            throw error;
-        }
+        const deadline = Deadline.afterSeconds(PROBE_SECONDS);
+        const facts = await optional(openHost(host, connection).probe(probePaths(inputs), deadline));
+        return facts === undefined ? [] : [facts];
     };
     const hosts = (await Promise.all(inputs.cluster.controllers.map(probe))).flat();
     const erased = unhealthy.filter((member) => hosts.some((host) => isErasedHostOf(member, host)));
