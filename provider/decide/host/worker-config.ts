@@ -1,6 +1,8 @@
 /** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
+import { bagOf } from "../../model/bag";
 import { flagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
 import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_PROFILE, type WorkerConfig } from "../../model/worker-config";
 
@@ -15,12 +17,32 @@ export function needsCgroupV1Profile(host: HostFacts, flags: readonly string[], 
 }
 
 /** A ConfigMap that is not published yet proves nothing. */
-export function cgroupV1Problems(config: WorkerConfig | undefined, profile: string, version: string): string[] {
+export function cgroupV1Problems(
+    config: Pick<WorkerConfig, "allowsCgroupV1"> | undefined,
+    profile: string,
+    version: string,
+): string[] {
     if (config === undefined || config.allowsCgroupV1) return [];
     return [
         `the kubelet of k0s ${version} does not start on cgroup v1, which the host uses: boot it with cgroup v2, or first set ` +
             `\`failCgroupV1: false\` in the values of worker profile "${profile}" (\`spec.workerProfiles\` in the controllers' \`k0sConfig\`)`,
     ];
+}
+
+/** The same for a cluster that does not exist yet, whose profiles are those of its first controller's `k0sConfig`. */
+export function futureCgroupV1Problems(
+    host: HostFacts,
+    { role, installFlags }: Pick<NodeInputs, "role" | "installFlags">,
+    version: string,
+    k0sConfig: unknown,
+): string[] {
+    if (role === "controller" || !needsCgroupV1Profile(host, installFlags, version)) return [];
+    const profile = profileIn(installFlags);
+    const { workerProfiles } = bagOf(bagOf(k0sConfig)["spec"]);
+    const allowsCgroupV1 = (Array.isArray(workerProfiles) ? workerProfiles : [])
+        .map(bagOf)
+        .some(({ name, values }) => name === profile && bagOf(values)["failCgroupV1"] === false);
+    return cgroupV1Problems({ allowsCgroupV1 }, profile, version);
 }
 
 /** k0s supports one minor version between workers and controllers (k0sproject/k0s#8195), although Kubernetes allows three. */

@@ -132,7 +132,7 @@ function obstaclesOn(host: SurveyedHost): string[] {
 function refuseUnfit(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
     // An interrupted bootstrap has passed these checks, and has since used disk space and written files.
     if (ticketOn(host)?.operation !== undefined) return undefined;
-    return refuseUnfitHost({ host, inputs }, "");
+    return refuseUnfitHost({ host, inputs }, "", inputs.k0sConfig);
 }
 
 function planOn(

@@ -8,6 +8,7 @@ import { joinVersionProblems } from "../host/component-versions";
 import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, objectNameOf, peerAddressOf } from "../host/names";
 import { type ClockLook, preflightFor, preflightProblems } from "../host/preflight";
+import { futureCgroupV1Problems } from "../host/worker-config";
 import { type Refusal, refuse } from "./refusal";
 
 /** A blank host and the node that it is to become. */
@@ -23,11 +24,16 @@ export interface FutureNode {
 /** Refusals by the address of their host. */
 export type JoinRefusals = readonly (readonly [string, Refusal])[];
 
-/** What the host alone shows; `version` is the cluster's. */
-export function refuseUnfitHost({ host, inputs, look }: FutureNode, version: string): Refusal | undefined {
+/** What the host alone shows; `version` and `k0sConfig` are the cluster's. */
+export function refuseUnfitHost(
+    { host, inputs, look }: FutureNode,
+    version: string,
+    k0sConfig: unknown,
+): Refusal | undefined {
     const problems = [
         ...preflightProblems(host, preflightFor(inputs, version), inputs.role, look),
         ...(host.init === "other" ? ["neither systemd nor OpenRC is running"] : []),
+        ...futureCgroupV1Problems(host, inputs, inputs.k0s.version ?? version, k0sConfig),
     ];
     if (problems.length === 0)
         return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
@@ -49,7 +55,7 @@ export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], 
     const own = joiners.flatMap((node, at) => {
         const earlier = [first, ...joiners.slice(0, at)];
         return [
-            refuseUnfitHost(node, version),
+            refuseUnfitHost(node, version, first.inputs.k0sConfig),
             refuseBinary(node, first.host, version),
             refuseAddress(node, earlier),
             refuseTakenName(node, earlier),

@@ -129,8 +129,12 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             assert.match(await site.tryUp(["c7"]), /cgroup v2 is required/);
             assert.equal(site.changes, 0);
             const flag = "--ignore-pre-flight-checks";
-            const k0sConfig = { spec: { network: { podCIDR: "fd10::/108" } } };
-            const inputs = { preflight: { cgroupV2: false }, installFlags: [flag] };
+            const unprepared = { preflight: { cgroupV2: false }, installFlags: [flag] };
+            assert.match(await site.tryUp(["c7"], unprepared), /failCgroupV1: false.*"default"/);
+            assert.equal(site.changes, 0);
+            const workerProfiles = [{ name: "default", values: { failCgroupV1: false } }];
+            const k0sConfig = { spec: { workerProfiles, network: { podCIDR: "fd10::/108" } } };
+            const inputs = { ...unprepared, k0sConfig: { spec: { workerProfiles } } };
             assert.match(await site.tryUp(["c7"], { ...inputs, k0sConfig }), /k0s does not stay up/);
             await site.up(["c7"], { ...inputs, installFlags: [flag, "--debug"] });
             site.assertCluster(["c7"]);
