@@ -31,6 +31,11 @@ export interface K0sArgs {
      * `/opt/bin/k0s` on Flatcar.
      */
     installPath?: Input<string>;
+    /**
+     * Allows an in-place upgrade to this minor version, such as `"1.38"`, although it is newer than this package knows.
+     * Its own requirements, etcd's included, are not checked. Default: such an upgrade is refused.
+     */
+    allowUnknownMinor?: Input<string>;
 }
 
 /** How the node is drained before removal. A change applies to later operations. */
@@ -131,6 +136,16 @@ export interface HookArgs {
      * a failure, the next `pulumi up` runs them again. Default: none.
      */
     afterRemove?: Input<readonly Input<string>[]>;
+    /**
+     * Commands to run when it is the node's turn in an in-place upgrade, before its drain. A failure stops the rollout.
+     * Default: none.
+     */
+    beforeUpgrade?: Input<readonly Input<string>[]>;
+    /**
+     * Commands to run once the upgraded node is healthy and uncordoned, for example to wait for its storage. The next
+     * node waits for them. A failure stops the rollout, and the next `pulumi up` runs them again. Default: none.
+     */
+    afterUpgrade?: Input<readonly Input<string>[]>;
 }
 
 /** A file to write on the host. Requires exactly one of `source` and `content`. */

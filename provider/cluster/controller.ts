@@ -88,7 +88,7 @@ export class Silent extends Unusable {}
 /** A host without a controller's service, such as one that is to become a controller. */
 export class NotInstalled extends NoCluster {}
 
-interface RuntimeConfig {
+export interface RuntimeConfig {
     readonly spec?: {
         readonly nodeConfig?: unknown;
         readonly k0sVars?: { readonly StartupConfigPath?: string };
@@ -287,7 +287,7 @@ async function readConfig(
 }
 
 /** undefined: no such file. The parser's own message would quote the file. */
-async function readYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
+export async function readYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(path, deadline);
     if (content === undefined) return undefined;
     try {

@@ -27,5 +27,6 @@ export const hints = {
 export const hookHints = {
     apply: "is not a supported hook; use beforeAdd and afterAdd",
     install: "is not a supported hook; use beforeAdd and afterAdd",
+    upgrade: "is not a supported hook; use beforeUpgrade and afterUpgrade",
     reset: "is not a supported hook; use beforeRemove and afterRemove",
 };

@@ -39,6 +39,7 @@ const k0s = object(
             ),
         },
         installPath: { shape: text(filePath), fallback: "/usr/local/bin/k0s" },
+        allowUnknownMinor: { shape: pattern(/^\d+\.\d+$/, 'a minor version such as "1.38"') },
     },
     { config: "is not supported here; use k0sConfig" },
 );
@@ -72,7 +73,15 @@ const pool = object({
 
 const commands = { shape: list(text(command)), fallback: [] };
 const hooks = object(
-    { beforeAdd: commands, afterAdd: commands, beforeRemove: commands, afterRemove: commands },
+    {
+        beforeAdd: commands,
+        afterAdd: commands,
+        beforeRemove: commands,
+        afterRemove: commands,
+        // No fallback, so that states recorded without these inputs show no diff.
+        beforeUpgrade: { shape: commands.shape },
+        afterUpgrade: { shape: commands.shape },
+    },
     hookHints,
 );
 

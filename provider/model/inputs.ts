@@ -88,6 +88,8 @@ export interface K0sSource {
     /** An OCI artifact that holds the k0s binary: `registry.example.com/mke/k0s:v1.36.3-k0s.2`. */
     readonly ociArtifact?: string;
     readonly installPath: string;
+    /** A minor version, such as `1.38`, that may be an upgrade's target although its requirements are not known. */
+    readonly allowUnknownMinor?: string;
 }
 
 export interface DrainInputs {
@@ -146,6 +148,8 @@ export interface HookInputs {
     readonly afterAdd: readonly string[];
     readonly beforeRemove: readonly string[];
     readonly afterRemove: readonly string[];
+    readonly beforeUpgrade?: readonly string[];
+    readonly afterUpgrade?: readonly string[];
 }
 
 /** A file to write on the host, from a local `source` or from `content`. */

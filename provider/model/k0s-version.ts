@@ -15,6 +15,11 @@ export function isBeforeMinor(version: string, minor: number): boolean {
     return own !== undefined && (own.major < 1 || (own.major === 1 && own.minor < minor));
 }
 
+/** Whether a change of version reaches `1.<minor>` from an earlier minor version. */
+export function crossesMinor(from: string, to: string, minor: number): boolean {
+    return isBeforeMinor(from, minor) && !isBeforeMinor(to, minor);
+}
+
 /** How many minor versions `version` is older than `other`. 0 if either cannot be parsed. */
 export function minorsBehind(version: string, other: string): number {
     const [own, theirs] = [minorOf(version), minorOf(other)];

@@ -21,6 +21,7 @@ export const TOPICS = [
     "wrong-role",
     "name-taken",
     "broken-installation",
+    "system-pods",
     "version-mismatch",
     "upgrade-refused",
     "upgrade-failed",

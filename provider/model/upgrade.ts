@@ -1,10 +1,11 @@
 import { bagOf } from "./bag";
-import type { NodeInputs } from "./inputs";
-import { isBeforeMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } from "./k0s-version";
+import { etcdArgumentsProblem, etcdStep } from "./etcd-upgrade";
+import type { K0sSource, NodeInputs } from "./inputs";
+import { crossesMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } from "./k0s-version";
 
 /** On `kube-system` while controllers are being upgraded; holds an `UpgradeRecord`. */
 export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
-/** On a Node from before its drain until its upgrade is verified; holds the target version. */
+/** On a Node, or the EtcdMember of a controller without one, from before its drain until its upgrade is verified; holds the target version. */
 export const UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
 
 export const INTERRUPTED_UPGRADE = "an upgrade of k0s did not complete";
@@ -39,11 +40,20 @@ export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): Nod
     return { ...inputs, k0s: { installPath: inputs.k0s.installPath } };
 }
 
-/** Minor versions that can be reached from the one before. 1.34 and 1.37 change etcd's minor version. */
-const MINOR_TARGETS = [35, 36];
+/** The newest minor version whose upgrade requirements are known. */
+const NEWEST_KNOWN_MINOR = 37;
 
-/** Why k0s cannot go from one version to the other in one step; undefined if it can. */
-export function upgradePathProblem(from: string, to: string): string | undefined {
+/** The first release whose ControlNodes report their version, which orders a rollout. */
+export const REPORTS_VERSION = "v1.32.3+k0s.0";
+
+/** The inputs that decide which upgrades a node may take. */
+export interface Upgrader extends Pick<NodeInputs, "role"> {
+    readonly k0s: Pick<K0sSource, "allowUnknownMinor">;
+    readonly k0sConfig?: unknown;
+}
+
+/** Why a node cannot go from one version to the other in one step; undefined if it can. */
+export function upgradePathProblem(from: string, to: string, node: Upgrader): string | undefined {
     const [old, next] = [minorOf(from), minorOf(to)];
     const path = `k0s ${from} to ${to}`;
     if (from === to) return undefined;
@@ -53,13 +63,28 @@ export function upgradePathProblem(from: string, to: string): string | undefined
         return `${path} skips a minor version; upgrade to ${old.major}.${old.minor + 1} first`;
     if (to === NEEDS_TOKEN_AT_START)
         return `workers of k0s ${to} do not start once their join token is erased; choose a later release`;
-    if (next.minor === old.minor || MINOR_TARGETS.includes(next.minor)) return undefined;
-    const supported = MINOR_TARGETS.map((minor) => `1.${minor}`).join(" and ");
-    return `${path} is not supported: pulumi-mke performs minor upgrades only to ${supported}; use k0sctl or autopilot for this step`;
+    const minor = `${next.major}.${next.minor}`;
+    if (next.minor > Math.max(old.minor, NEWEST_KNOWN_MINOR) && node.k0s.allowUnknownMinor !== minor) {
+        return (
+            `pulumi-mke knows the requirements of upgrades up to 1.${NEWEST_KNOWN_MINOR}; for ${path}, check the release notes ` +
+            `of k0s and its etcd, then set \`k0s.allowUnknownMinor: "${minor}"\``
+        );
+    }
+    return node.role === "worker" ? undefined : controllerPathProblem(from, to, node.k0sConfig);
 }
 
-export function crossesMinor(from: string, to: string, minor: number): boolean {
-    return isBeforeMinor(from, minor) && !isBeforeMinor(to, minor);
+function controllerPathProblem(from: string, to: string, k0sConfig: unknown): string | undefined {
+    if (isOlder(from, REPORTS_VERSION))
+        return `controllers of k0s ${from} do not report their version; upgrade to ${REPORTS_VERSION} or later with k0sctl or autopilot first`;
+    const step = etcdStep(from, to);
+    if (step === undefined) return undefined;
+    if (isOlder(from, step.oldestK0s)) {
+        return (
+            `k0s ${to} brings etcd ${step.etcd}, which requires etcd ${step.oldestEtcd} or later on every member, and ` +
+            `k0s ${from} has an older one; upgrade to ${step.through} first`
+        );
+    }
+    return etcdArgumentsProblem(k0sConfig, "`k0sConfig` and of each controller's k0s.yaml", step);
 }
 
 export function movesToContainerd2(from: string, to: string): boolean {

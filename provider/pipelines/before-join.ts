@@ -1,4 +1,6 @@
 import type { HostView } from "../adapters/host";
+import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import { etcdStep } from "../model/etcd-upgrade";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
@@ -10,6 +12,7 @@ import { checkFiles } from "../stages/files/program-files";
 import { tellImages } from "../stages/files/configuration-notes";
 import { foreseeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
+import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { pipeline, step } from "./pipeline";
 
 /**
@@ -20,6 +23,7 @@ export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controller
     preflight,
     tellImages,
     checkVersionsToInstall,
+    step(checkEtcdForJoin, controllers),
     checkWorkerProfile,
     checkFiles,
     verifySource,
@@ -33,9 +37,17 @@ export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controller
 export const checkAheadOfJoin = pipeline((_: HostOperation, controllers: readonly HostView[]) => [
     preflight,
     checkVersionsToInstall,
+    step(checkEtcdForJoin, controllers),
     checkWorkerProfile,
     checkFiles,
     foreseeRegistration,
     step(checkReachability, controllers),
     tryBinarySource,
 ]);
+
+/** A controller that joins with the next minor version of etcd needs what an upgraded one needs. */
+const checkEtcdForJoin = pipeline(({ inputs, clusterFacts }: HostOperation, hosts: readonly HostView[]) => {
+    const upgrade = upgradeByJoin(inputs, clusterFacts);
+    const etcd = upgrade && etcdStep(upgrade.from, upgrade.to);
+    return etcd && step(checkEtcdUpgrade, { step: etcd, hosts, isFirst: upgrade.isFirst });
+});

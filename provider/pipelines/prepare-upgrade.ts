@@ -5,6 +5,7 @@ import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
 import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
+import { etcdStep } from "../model/etcd-upgrade";
 import { checkVersionsToInstall, refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
@@ -12,6 +13,7 @@ import type { HostOperation, Installation, Machine } from "../stages/operation";
 import { action } from "../stages/stage";
 import { stageUpgrade } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
+import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
 import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
@@ -43,10 +45,16 @@ export const prepareUpgrade = pipeline(
         ];
         const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
         const withoutSource = dependents.filter(({ machine }) => !hasOwnSource(machine.inputs));
+        const etcd = operation.kind === "controller" && etcdStep(plan.from, plan.to);
+        const hosts = [
+            ...controllers,
+            ...machines.filter(({ kind }) => kind === "controller").map(({ target }) => target),
+        ];
         return (
             plan.restart && [
                 refuseWhileVersionsMove,
                 step(checkCompatibility, { ...plan, cluster }, controllers),
+                etcd && step(checkEtcdUpgrade, { step: etcd, hosts, isFirst: plan.isFirst }),
                 onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
                 plan.changes.files && checkFiles,
                 concurrently<HostOperation>(

@@ -3,7 +3,7 @@ import { markerOf } from "../decide/state/identity";
 import { isMending, type Mending } from "../decide/tables/mending";
 import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
-import { uncordonNode } from "../stages/node/drain-node";
+import { liftOwnCordon, uncordonNode } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -13,7 +13,11 @@ import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
+import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
+
+/** Ends an upgrade, also one that was rolled back or abandoned. The hook follows the uncordon, because it may wait for pods on this node. */
+export const finishUpgrade = pipeline((_: HostOperation) => [liftOwnCordon, runAfterUpgrade, completeUpgrade]);
 
 /** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
@@ -21,7 +25,7 @@ export const reconcileNode = pipeline((operation: HostOperation, action: Mending
     action === "start" && [startService, waitForService, waitForKubelet],
     action === "restart" && [restartForNode, waitForService, waitForKubelet],
     action !== "adopt" && waitForNode,
-    hasUnfinishedUpgrade(operation) && completeUpgrade,
+    hasUnfinishedUpgrade(operation) && finishUpgrade,
     // If k0s was not touched, the kubelet still uses the API server that the probe saw.
     step(markAdopted, action === "adopt" ? operation.hostFacts.apiServer : undefined),
     step(registerWithMke, isInterruptedJoin(operation)),

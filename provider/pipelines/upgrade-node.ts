@@ -1,13 +1,17 @@
 import { MkeError } from "../basics/errors";
+import { CORDON_ANNOTATION } from "../decide/host/names";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
+import { nodeNamed } from "../model/named";
 import { checkVersions } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
+import { runBeforeUpgrade } from "../stages/hooks";
 import { backUpBefore } from "../stages/membership/backup";
 import type { HostOperation } from "../stages/operation";
 import { swapBinary } from "../stages/upgrade/binary";
-import { completeUpgrade, recordUpgrade } from "../stages/upgrade/progress";
+import { recordUpgrade } from "../stages/upgrade/progress";
 import { drain, whileUnavailable } from "./drain";
-import { around, pipeline, step } from "./pipeline";
+import { around, on, pipeline, step } from "./pipeline";
+import { finishUpgrade } from "./reconcile-node";
 import { switchVersion, verifySwitched } from "./switch-version";
 import { type NodeUpdate, updateNode } from "./update-node";
 
@@ -15,8 +19,9 @@ import { type NodeUpdate, updateNode } from "./update-node";
 export type NodeUpgrade = Upgrade & NodeUpdate;
 
 /** Restarts one node with the staged binary and proves its health (safety.md 26). */
-export const upgradeNode = pipeline((_: HostOperation, plan: NodeUpgrade) => [
+export const upgradeNode = pipeline((operation: HostOperation, plan: NodeUpgrade) => [
     checkVersions,
+    plan.restart && isInService(operation) && runBeforeUpgrade,
     // Before any change, so that a restored cluster has no cordon and no upgrade in progress.
     plan.isFirst && step(backUpBefore, "upgrade"),
     around(asRolloutStep, [
@@ -31,13 +36,28 @@ export const upgradeNode = pipeline((_: HostOperation, plan: NodeUpgrade) => [
         // The new version already runs, and a changed file, such as an image bundle, may be what it lacks.
         !plan.restart && plan.changes.files && [checkFiles, putFiles],
         step(verifySwitched, plan),
-        completeUpgrade,
+        finishUpgrade,
     ]),
-    step(updateNode, {
-        changes: { ...plan.changes, restart: plan.changes.restart && !plan.restart },
-        repair: { drift: [], action: "adopt", uncordon: false, lookAgain: false },
-    }),
+    on(
+        withoutAfterUpgrade(operation),
+        step(updateNode, {
+            changes: { ...plan.changes, restart: plan.changes.restart && !plan.restart },
+            repair: { drift: [], action: "adopt", uncordon: false, lookAgain: false },
+        }),
+    ),
 ]);
+
+/** An interrupted upgrade may have left the node down or drained. A hook that waits for healthy storage could then never pass. */
+function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
+    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
+    return hostFacts.status.state === "answers" && !(CORDON_ANNOTATION in annotations);
+}
+
+/** The facts of a resumed upgrade still show it as unfinished, so the update that follows would repeat the hook. */
+function withoutAfterUpgrade(operation: HostOperation): HostOperation {
+    const { inputs } = operation;
+    return { ...operation, inputs: { ...inputs, hooks: { ...inputs.hooks, afterUpgrade: [] } } };
+}
 
 /** Counts the node as unavailable, and adds the next step to a failure. */
 async function asRolloutStep(operation: HostOperation, run: () => Promise<void>): Promise<void> {

@@ -10,7 +10,7 @@ import { type Limit, milestone, onlyWhere, stage } from "./stage";
 type Hook = keyof HookInputs;
 
 const limit: Limit = ({ timeouts }) => timeouts.hook;
-const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => machine.inputs.hooks[hook].length > 0;
+const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => (machine.inputs.hooks[hook] ?? []).length > 0;
 
 const SAME_AGAIN = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
 const FROM_STATE =
@@ -52,6 +52,22 @@ export const runAfterRemove = onlyWhere(
     ),
 );
 
+/** Runs in the node's turn, before its backup and drain. */
+export const runBeforeUpgrade = onlyWhere(
+    names("beforeUpgrade"),
+    milestone("running beforeUpgrade", limit, (machine: Machine, deadline: Deadline) =>
+        run(machine, "beforeUpgrade", `k0s was not restarted, and the rollout has stopped. ${SAME_AGAIN}`, deadline),
+    ),
+);
+
+/** Runs while the upgrade is still recorded, so a failure holds the other nodes back and the next run repeats the hook. */
+export const runAfterUpgrade = onlyWhere(
+    names("afterUpgrade"),
+    milestone("running afterUpgrade", limit, (machine: Machine, deadline: Deadline) =>
+        run(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
+    ),
+);
+
 /** What to say where they are left out: on a host that does not answer or is not ours nothing is done, this neither. */
 export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     const skipped = (["beforeRemove", "afterRemove"] as const).filter((hook) => hooks[hook].length > 0);
@@ -61,7 +77,7 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
 /** A command is named by its place: it may hold a secret itself. */
 async function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
     const { target, inputs, log } = machine;
-    const commands = inputs.hooks[hook];
+    const commands = inputs.hooks[hook] ?? [];
     for (const [index, command] of commands.entries()) {
         const failure = { stage: `running ${hook}`, host: target.address, advice };
         const { exitCode, output } = await target.runCommand(command, deadline).catch((error: unknown) => {

@@ -7,6 +7,7 @@ import {
     isContainerdDropIn,
     movesToContainerd2,
     upgradePathProblem,
+    type Upgrader,
     upgradeTarget,
 } from "../model/upgrade";
 import type { DiffResult } from "./diff";
@@ -46,7 +47,7 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     const hasNewRuntime = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A worker's successor is a new installation, however old the worker is. A controller's version is the cluster's.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
-    const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to);
+    const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to, upgraderIn(news, to));
     const what = pathProblem ?? (hasNewRuntime ? legacyDropIn(bagOf(news["files"])) : undefined);
     if (what === undefined) return;
     const forward = isOlder(to, from)
@@ -63,6 +64,13 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
 
 function targetIn({ upgrade, k0s }: Bag): unknown {
     return upgrade === "in-place" ? bagOf(k0s)["version"] : undefined;
+}
+
+/** An opt-in that is not known yet counts as given; the update decides again. */
+function upgraderIn({ role, k0s, k0sConfig }: Bag, to: string): Upgrader {
+    const given = bagOf(k0s)["allowUnknownMinor"];
+    const allowUnknownMinor = given === UNKNOWN ? to.slice(1).split(".", 2).join(".") : textOf(given);
+    return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };
 }
 
 function legacyDropIn(files: Bag): string | undefined {

@@ -1,5 +1,5 @@
 import { treeOf } from "../tree";
-import { rawArgsIn } from "./raw-args";
+import { rawArgsIn } from "../../model/raw-args";
 
 const FLAG = "quota-backend-bytes";
 const DEFAULT_QUOTA = 2 * 1024 ** 3;

@@ -1,7 +1,7 @@
 import { normalAddress, shareAddress } from "../../model/addresses";
 import { textOf } from "../../model/bag";
 import { isTree, treeOf } from "../tree";
-import { rawArgsIn, withValue } from "./raw-args";
+import { rawArgsIn, withValue } from "../../model/raw-args";
 
 type Tree = Record<string, unknown>;
 

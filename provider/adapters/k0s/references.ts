@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import { isTree } from "../tree";
 import { yamlDocuments } from "../yaml-documents";
-import { rawArgsIn } from "./raw-args";
+import { rawArgsIn } from "../../model/raw-args";
 
 /** A path that a configuration names. */
 export interface FileReference {

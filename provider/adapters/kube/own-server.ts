@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import type { HostView } from "../host";
-import { rawArgsIn } from "../k0s/raw-args";
+import { rawArgsIn } from "../../model/raw-args";
 import { parseK0sYaml } from "../k0s/yaml";
 import { isTree, treeOf } from "../tree";
 

@@ -3,7 +3,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { kindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
 import { isOlder, minorOf, unsupportedVersion } from "../../model/k0s-version";
-import { upgradeTarget } from "../../model/upgrade";
+import { type Upgrader, upgradeTarget } from "../../model/upgrade";
 import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
 import { joinVersion } from "../state/controller-versions";
@@ -25,11 +25,12 @@ interface Install {
     readonly version: string;
     /** The version is the target of `upgrade: "in-place"`. */
     readonly isTarget?: boolean;
+    readonly k0s?: Upgrader["k0s"];
 }
 
 export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, { helper }: ClusterFacts): Install {
     const version = inputs.k0s.version ?? helper.k0sVersion;
-    return { kind: kindOf(inputs.role), version, isTarget: version === upgradeTarget(inputs) };
+    return { kind: kindOf(inputs.role), version, isTarget: version === upgradeTarget(inputs), k0s: inputs.k0s };
 }
 
 /**
@@ -62,10 +63,11 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
 
 /** A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor version newer. */
 export function installProblems(installs: Install, cluster: ClusterFacts): string[] {
-    const { kind, version: target, isTarget } = installs;
+    const { kind, version: target, isTarget, k0s = {} } = installs;
     const oldest = joinVersion(cluster);
     if (isTarget !== true || !isOlder(oldest, target)) return joinVersionProblems(installs, oldest);
-    const problem = unsupportedVersion(target) ?? upgradeProblem({ target, cluster, inputs: { role: kind } }, oldest);
+    const problem =
+        unsupportedVersion(target) ?? upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldest);
     if (problem !== undefined) return [problem];
     if (kind === "worker") return joinVersionProblems(installs, oldest);
     return learnerMayStall(cluster)

@@ -4,7 +4,7 @@ import type { HostFacts } from "../../model/host";
 import { type NodeInputs, kindOf } from "../../model/inputs";
 import { isOlder, isBeforeMinor, minorOf, minorsBehind } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
-import { upgradePathProblem, UPGRADING_ANNOTATION } from "../../model/upgrade";
+import { REPORTS_VERSION, upgradePathProblem, type Upgrader, UPGRADING_ANNOTATION } from "../../model/upgrade";
 import { CORDON_ANNOTATION } from "../host/names";
 import { clusterProblems, describeMember, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
@@ -16,7 +16,7 @@ import type { Repair } from "./repair-plan";
 
 export interface UpgradeSituation {
     readonly target: string;
-    readonly inputs: Pick<NodeInputs, "role" | "pool" | "preflight" | "waitFor">;
+    readonly inputs: Upgrader & Pick<NodeInputs, "pool" | "preflight" | "waitFor">;
     readonly host: HostFacts;
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
@@ -93,30 +93,26 @@ function isDue(situation: UpgradeSituation, from: string): boolean {
 
 /** Why a node may not move from this version to the target, by an upgrade or by joining. */
 export function upgradeProblem(
-    {
-        target,
-        cluster,
-        inputs,
-    }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: Pick<NodeInputs, "role"> },
+    { target, cluster, inputs }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: Upgrader },
     from: string,
 ): string | undefined {
     if (cluster.mke)
         return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
+    const older = inputs.role === "worker" ? [] : controllerVersions(cluster).filter((one) => isOlder(one, target));
+    const [path] = [from, ...older].flatMap((version) => upgradePathProblem(version, target, inputs) ?? []);
+    if (path !== undefined) return path;
     const unknown = cluster.members.find(
         (one) => one.health === "healthy" && versionOfMember(one, cluster) === undefined,
     );
     if (unknown !== undefined) {
-        return `no ControlNode reports the version of controller ${describeMember(unknown)}; k0s's autopilot component must be enabled`;
+        return `no ControlNode reports the version of controller ${describeMember(unknown)}; that requires k0s ${REPORTS_VERSION} or later, with its autopilot component enabled`;
     }
-    if (inputs.role === "worker") return upgradePathProblem(from, target);
-    const older = controllerVersions(cluster).filter((version) => isOlder(version, target));
-    const [path] = [from, ...older].flatMap((version) => upgradePathProblem(version, target) ?? []);
+    if (inputs.role === "worker") return undefined;
     const oldestKubelet = (minorOf(target)?.minor ?? 0) - KUBELET_SKEW;
     const behind = cluster.nodes.find(({ kubeletVersion = "" }) => isBeforeMinor(kubeletVersion, oldestKubelet));
     return (
-        path ??
-        (behind &&
-            `Node ${behind.name} would be more than ${KUBELET_SKEW} minor versions behind; upgrade or replace it first`)
+        behind &&
+        `Node ${behind.name} would be more than ${KUBELET_SKEW} minor versions behind; upgrade or replace it first`
     );
 }
 
@@ -153,11 +149,19 @@ function olderControllers({ cluster, target, departing }: UpgradeSituation): str
 /** A failed or interrupted upgrade stops the rollout, also in later runs. Controllers never wait for workers. */
 function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress, departing }: UpgradeSituation): string[] {
     const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
+    const isUnfinished = ({ name, annotations }: Pick<NodeObject, "name" | "annotations">): boolean =>
+        UPGRADING_ANNOTATION in annotations && !exempt.includes(name);
     const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
-    return cluster.nodes
-        .filter(({ name, annotations }) => UPGRADING_ANNOTATION in annotations && !exempt.includes(name))
-        .filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers))
-        .map(({ name }) => `the upgrade of Node ${name} has not completed`);
+    const nodes = cluster.nodes
+        .filter(isUnfinished)
+        .filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers));
+    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
+    const controllers = cluster.etcdMembers
+        .filter(isUnfinished)
+        .filter(({ memberId }) => staying.some(({ id }) => id === memberId));
+    return [...nodes.map(({ name }) => `Node ${name}`), ...controllers.map(({ name }) => `controller ${name}`)].map(
+        (subject) => `the upgrade of ${subject} has not completed`,
+    );
 }
 
 function exhaustedPool({

@@ -51,6 +51,15 @@ export const uncordonNode = stage(UNCORDONING, COMMAND_SECONDS, async (operation
     await schedulable(operation);
 });
 
+/** Lifts only the cordon that pulumi-mke set, so an administrator's outlasts an upgrade. */
+export const liftOwnCordon = stage(UNCORDONING, COMMAND_SECONDS, async (operation: Operation) => {
+    const { cluster, held, nodeName } = operation;
+    const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
+    if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
+    await held.prove();
+    await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
+});
+
 /** Takes our own cordon back where the Node works. Answers what becomes of the Node; fails once the lock is lost. */
 export const undoCordon = stage(
     UNCORDONING,

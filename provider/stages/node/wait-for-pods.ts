@@ -42,7 +42,7 @@ export async function waitForPods(
         const found = await readPods(operation, node, deadline);
         return found.awaited.length === 0
             ? { done: found }
-            : { seen: found.awaited.map(({ what }) => what).join(", ") };
+            : { seen: found.awaited.map(({ what }) => what).join(", "), topic: "system-pods" };
     };
     const { pods, excused } = await explainedWait(operation, {
         stage,

@@ -47,7 +47,13 @@ export async function explainedWait<T>(operation: Installation, options: Explain
         }
         const found = await wait.look();
         if ("done" in found || cause?.isPermanent !== true) return found;
-        throw new CommandError({ stage, host: target.address, what: withCause(found.seen), ...explanation() });
+        throw new CommandError({
+            stage,
+            host: target.address,
+            what: withCause(found.seen),
+            topic: found.topic,
+            ...explanation(),
+        });
     };
     const report = (seen: string): void => {
         const last = cause?.details.at(-1);

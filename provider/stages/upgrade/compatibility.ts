@@ -13,14 +13,8 @@ import { markerOf } from "../../decide/state/identity";
 import { describeRenamed, renamedTo } from "../../decide/state/renamed";
 import { runsWorker } from "../../decide/state/role";
 import type { HostFacts } from "../../model/host";
-import { isOlder } from "../../model/k0s-version";
-import {
-    crossesMinor,
-    dropInProblem,
-    isContainerdDropIn,
-    movesToContainerd2,
-    upgradePathProblem,
-} from "../../model/upgrade";
+import { crossesMinor, isOlder } from "../../model/k0s-version";
+import { dropInProblem, isContainerdDropIn, movesToContainerd2, upgradePathProblem } from "../../model/upgrade";
 import { readShared } from "../../adapters/local/shared-file";
 import { lookAtClock } from "../checks/preflight";
 import type { Machine } from "../operation";
@@ -54,7 +48,7 @@ export const checkCompatibility = stage(
         const preflight = upgradePreflight(host, operation.inputs, look);
         const problems = await Promise.all([
             Promise.resolve(preflight.problems),
-            Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to) ?? []),
+            Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to, operation.inputs) ?? []),
             Promise.resolve(renameProblems(hostFacts)),
             programFileProblems(operation, upgrade),
             hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),

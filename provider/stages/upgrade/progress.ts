@@ -1,6 +1,5 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
-import { CORDON_ANNOTATION } from "../../decide/host/names";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
 import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
@@ -14,14 +13,20 @@ import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
 import { readOrigin } from "./rollback";
 import { markerOf } from "../../decide/state/identity";
-import type { Member } from "../../model/cluster";
+import type { EtcdMemberObject, Member } from "../../model/cluster";
 
 const VERIFYING = "verifying the version";
 
 /** Whether an earlier run began to upgrade this node. */
-export function hasUnfinishedUpgrade({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
-    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
+export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
+    const { hostFacts, clusterFacts, nodeName } = operation;
+    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? ownObject(operation) ?? {};
     return markerOf(hostFacts)?.operation?.kind === "upgrade" || UPGRADING_ANNOTATION in annotations;
+}
+
+function ownObject(operation: HostOperation): EtcdMemberObject | undefined {
+    const own = ownMember(operation);
+    return own && operation.clusterFacts.etcdMembers.find(({ memberId }) => memberId === own.id);
 }
 
 /** The marker lets a later run resume, the Node annotation holds other nodes back, and the cluster record permits mixed versions. */
@@ -37,9 +42,18 @@ export const recordUpgrade = stage(
         await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
         if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
             await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
+        await annotatePlainController(operation, to);
         if (kind === "controller") await permitMixedVersions(operation, to);
     },
 );
+
+/** A controller without a Node holds the others back through its EtcdMember. `null` removes the annotation. */
+async function annotatePlainController(operation: HostOperation, version: string | null): Promise<void> {
+    const object = ownObject(operation);
+    if (runsWorkloads(operation) || object === undefined) return;
+    const annotations = { [UPGRADING_ANNOTATION]: version };
+    await operation.cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
+}
 
 export async function permitMixedVersions(
     { cluster, clusterFacts, held, inputs }: Operation,
@@ -85,14 +99,13 @@ async function outdatedPart(
     return status.version === to ? undefined : `k0s ${status.version} is running`;
 }
 
-/** Lifts only the cordon that pulumi-mke set. */
+/** Releases the nodes that wait for this one. */
 export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const {
             cluster: { kube },
-
             held,
             nodeName,
         } = operation;
@@ -100,9 +113,8 @@ export const completeUpgrade = stage(
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
         const node = runsWorkloads(operation) ? await kube.node(nodeName) : undefined;
-        if (node?.annotations[CORDON_ANNOTATION] !== undefined)
-            await kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
         if (node !== undefined) await kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: null });
+        await annotatePlainController(operation, null);
         await releaseUpgradeRecord(operation);
     },
 );

@@ -1,5 +1,6 @@
 /** What may go wrong after an upgrade without proving that it will. */
 import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
+import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { imageSettingsOf } from "../../adapters/k0s/images";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -9,7 +10,7 @@ import { exceedsSupportedSkew } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { valuesOf } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
-import { isOlder, minorsBehind } from "../../model/k0s-version";
+import { crossesMinor, isOlder, minorsBehind } from "../../model/k0s-version";
 import type { HostOperation, Machine } from "../operation";
 import { commandDeadline } from "../timing";
 import { containerdBinary } from "./image-bundles";
@@ -17,12 +18,26 @@ import { containerdBinary } from "./image-bundles";
 /** Called for the first controller only. */
 export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {
     warn(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
+    warn(operation, kubeletSkewWarning(operation, change));
     const behind = operation.clusterFacts.nodes
         .filter(({ kubeletVersion = "" }) => exceedsSupportedSkew(kubeletVersion, change.to))
         .map(({ name }) => name);
     if (behind.length === 0) return;
     const skew = `${shortList(behind)} will be more than one minor version behind the controllers`;
     warn(operation, `${skew}, which k0s does not support; upgrade or replace them`);
+}
+
+/** Before 1.34, a controller's kubelet uses the load balancer instead of its own API server (k0sproject/k0s#6202). */
+function kubeletSkewWarning(
+    { inputs, cluster, clusterFacts }: HostOperation,
+    { from, to }: VersionChange,
+): string | undefined {
+    const isBalanced = clusterFacts.members.length > 1 && apiAccessOf(cluster.config) !== "controllers";
+    if (inputs.role !== "controller+worker" || !isBalanced || !crossesMinor(from, to, 33)) return undefined;
+    return (
+        `until all controllers run k0s ${to}, the kubelet of an upgraded controller may reach an older API server through the ` +
+        "load balancer, which Kubernetes does not support; do not leave this upgrade unfinished"
+    );
 }
 
 /** Called once the nodes have imported their bundles. */

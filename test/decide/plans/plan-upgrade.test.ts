@@ -8,7 +8,6 @@ import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
 import {
     dropInProblem,
-    upgradePathProblem,
     upgradeRecordIn,
     UPGRADE_ANNOTATION,
     UPGRADING_ANNOTATION,
@@ -140,20 +139,6 @@ describe("upgrade paths", () => {
         const sorted = ["v1.35.9+k0s.0", "v1.35.10+k0s.0", "v1.36.0-rc.1+k0s.0", "v1.36.0+k0s.2", "v1.36.0+k0s.10"];
         assert.deepEqual(sorted.toReversed().sort(compareVersions), sorted);
     });
-
-    for (const [from, to, expected] of [
-        ["1.35.2", "1.36.3", /^allowed$/],
-        ["1.32.1", "1.32.9", /^allowed$/],
-        ["1.36.3", "1.36.2", /downgrade/],
-        ["1.34.3", "1.36.3", /upgrade to 1.35 first/],
-        ["1.33.8", "1.34.3", /not supported/],
-        ["1.36.3", "1.37.0", /not supported/],
-        ["1.34.3", "1.35.1", /join token/],
-        ["1.36.3", "2.36.3", /not a known/],
-    ] as const) {
-        it(`${from} to ${to}: ${expected.source}`, () =>
-            assert.match(upgradePathProblem(`v${from}+k0s.0`, `v${to}+k0s.0`) ?? "allowed", expected));
-    }
 
     it("recognise containerd 1 drop-ins, but not comments or nested keys", () => {
         const files = [

@@ -188,4 +188,15 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await operator.up();
         },
     },
+    {
+        topic: "upgrade-refused",
+        title: "going through the patch release whose etcd can be upgraded",
+        version: "v1.33.4+k0s.0",
+        async play(operator, sim) {
+            await requestUpgrade(operator, OLDEST);
+            await operator.expectRefusal();
+            await operator.adopt("c1", upgradeTo(sim, operator.quote(/upgrade to (\S+) first/)));
+            operator.declare("c1", upgradeTo(sim, OLDEST));
+        },
+    },
 ];

@@ -40,7 +40,7 @@ export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
 export function clusterProgram(
     { controllers, workers, nodeLocal }: Layout,
     k0s: K0sBinary,
-    inputs: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts"> = {},
+    { backup = {}, ...inputs }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup"> = {},
 ): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(machines.map(({ name, address }) => [name, address]));
@@ -56,6 +56,7 @@ export function clusterProgram(
             ...shared,
             hosts: hostsOf(controllers),
             bootstrap: true,
+            backup,
             onDestroy: "reset",
             k0sConfig: await clusterConfig(nodeLocal),
             installFlags: CONTROLLER_FLAGS,

@@ -15,9 +15,12 @@ import type { LifeReport, Lives, Lot } from "./life";
 import { type Outcome, Stack } from "./stack";
 
 const PATHS = [
+    ["v1.32.3+k0s.0", "v1.33.13+k0s.1"],
+    ["v1.33.13+k0s.1", "v1.34.10+k0s.0"],
     ["v1.34.3+k0s.0", "v1.35.2+k0s.0"],
     ["v1.35.2+k0s.0", K0S_VERSION],
     [K0S_VERSION, NEXT_PATCH],
+    [K0S_VERSION, "v1.37.0+k0s.0"],
 ] as const;
 const FAULTS = ["none", "kill", "kill and lose the state", "machine dies"] as const;
 /** Milliseconds in which the cluster notices a fault, and a killed run's longest lock expires. */

@@ -63,7 +63,11 @@ export function restartViolations(sim: Simulation, name: string, target: string,
 
 /** Annotations and binaries that a finished upgrade must not leave behind. */
 export function upgradeLeftovers({ cluster: { store }, hosts }: Simulation): string[] {
-    const objects = [...store.list(RESOURCES.namespaces), ...store.list(RESOURCES.nodes)];
+    const objects = [
+        ...store.list(RESOURCES.namespaces),
+        ...store.list(RESOURCES.nodes),
+        ...store.list(RESOURCES.etcdMembers),
+    ];
     return [
         ...objects
             .flatMap(({ metadata }) => Object.keys(metadata.annotations ?? {}))

@@ -4,6 +4,7 @@ import type { SimHost } from "../model/host";
 import type { Daemon, Unit } from "../model/units";
 import type { World } from "../model/world";
 import { type NodeConfig, nodeConfigOf, runtimeConfig } from "./node-config";
+import { unknownEtcdFlag } from "./releases";
 
 /** What controller and worker have in common: configuration, timers that end with the process, files in `/run/k0s`. */
 export abstract class K0sDaemon implements Daemon {
@@ -59,6 +60,8 @@ export abstract class K0sDaemon implements Daemon {
                 "Error: pre-flight checks failed: unsupported configuration version: expected 3, got 2",
             );
         this.extractExecutables();
+        const unknown = this.unit.name === "k0scontroller" ? unknownEtcdFlag(this.config) : undefined;
+        if (unknown !== undefined) return this.crashSoon(`flag provided but not defined: -${unknown}`);
         this.run();
     }
 

@@ -20,6 +20,8 @@ export interface HostOptions {
     readonly memoryMiB?: number;
     readonly diskFreeMiB?: number;
     readonly cgroup?: 1 | 2;
+    /** The version that its etcd reports, if that is not the one that its k0s embeds. */
+    readonly etcd?: string;
     readonly selinux?: "enforcing" | "permissive" | "disabled";
     readonly init?: "systemd" | "openrc" | "other";
     /** Seconds its clock is ahead. */

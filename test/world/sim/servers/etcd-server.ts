@@ -12,6 +12,7 @@ import type { World } from "../model/world";
 
 type Message = Readonly<Record<string, unknown>>;
 type Handler = (seat: Seat, request: Message) => Promise<Message>;
+import { etcdOf } from "../k0s/releases";
 
 /** One member's view: who is asked. */
 interface Seat {
@@ -21,7 +22,6 @@ interface Seat {
     readonly member: EtcdMember;
 }
 
-const ETCD_VERSION = "3.6.14";
 const UNAVAILABLE = 14;
 const PROTO = join(root, "node_modules", "etcd3", "proto", "rpc.proto");
 const SHUT_DOWN = new EtcdError(UNAVAILABLE, "server stopped");
@@ -135,7 +135,7 @@ const CLUSTER: Readonly<Record<string, Handler>> = {
 const MAINTENANCE: Readonly<Record<string, Handler>> = {
     status: async (seat) => ({
         header: header(seat),
-        version: ETCD_VERSION,
+        version: seat.host.options.etcd ?? etcdOf(seat.daemon.config.version),
         leader: (seat.cluster.etcd.leaderId ?? 0n).toString(),
         raftTerm: seat.cluster.etcd.term,
         isLearner: seat.member.learner,

@@ -1,4 +1,4 @@
-import { textOf } from "../../model/bag";
+import { textOf } from "./bag";
 
 /** One argument among `rawArgs`, which k0s hands to a component word by word. */
 export interface RawArg {

@@ -1,0 +1,17 @@
+import { addDaemonSet, syncSystemPods } from "../../world/sim/k0s/system-pods";
+import type { AdviceCase } from "./operator";
+
+export const POD_CASES: readonly AdviceCase[] = [
+    {
+        topic: "system-pods",
+        title: "supplying the missing image",
+        async play(operator, sim) {
+            addDaemonSet(sim.cluster, "kube-proxy");
+            const worker = operator.declare("w1", { timeouts: { ready: 60 } });
+            worker.missingImages.add("kube-proxy");
+            await operator.expectRefusal();
+            worker.missingImages.delete(operator.quote(/pod (\S+)-w1: ErrImageNeverPull/));
+            syncSystemPods(sim.cluster, worker, "w1");
+        },
+    },
+];
