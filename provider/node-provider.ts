@@ -155,11 +155,11 @@ const load = {
     review: () => require("./preview/review") as typeof import("./preview/review"),
     migrations: () => require("./state/migrations") as typeof import("./state/migrations"),
     state: () => require("./state/outputs") as typeof import("./state/outputs"),
-    create: () => require("./operations/create") as Pick<Operations, "create">,
-    deleteFirst: () => require("./operations/delete-first") as typeof import("./operations/delete-first"),
+    create: () => require("./operations/create/create") as Pick<Operations, "create">,
+    deleteFirst: () => require("./operations/delete/delete-first") as typeof import("./operations/delete/delete-first"),
     read: () => require("./operations/read") as Pick<Operations, "read">,
-    update: () => require("./operations/update") as Pick<Operations, "update">,
-    delete: () => require("./operations/delete") as Pick<Operations, "remove">,
+    update: () => require("./operations/update/update") as Pick<Operations, "update">,
+    delete: () => require("./operations/delete/delete") as Pick<Operations, "remove">,
 };
 
 /** Pulumi passes on what `check` returned. The manifest stays among the inputs, and is not echoed as an output. */

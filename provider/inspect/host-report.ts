@@ -72,10 +72,10 @@ export function unknownHost(described: Described, error: string): HostReport {
 
 /** Puts facts and decisions into words. */
 export function hostReportOf(described: Described, result: DryRun): HostReport {
-    const { situation, known } = result;
-    const { host, nodeName } = situation;
+    const { facts, known } = result;
+    const { host, nodeName } = facts;
     const drift = known?.repair?.drift ?? [];
-    const warnings = warningsFor(host, situation.cluster);
+    const warnings = warningsFor(host, facts.cluster);
     const foresights = foresightsOf(result);
     const next = known?.owner === undefined ? foresights.create : foresights.update;
     return {
@@ -88,7 +88,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
             machineId: host?.machineId,
         }),
         ...matrixRow(described.role, result),
-        drift: host === undefined ? [`the host is unreachable: ${situation.unreachable ?? ""}`] : drift,
+        drift: host === undefined ? [`the host is unreachable: ${facts.unreachable ?? ""}`] : drift,
         ...(warnings.length > 0 && { warnings }),
         ...foresights,
     };
@@ -101,12 +101,12 @@ function stateAfter(next: Foresight, drift: readonly string[]): HostState {
 }
 
 /** Where the host is in the table, whatever comes of it. */
-function matrixRow(role: Role, { situation }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
-    const { host, cluster, nodeName } = situation;
+function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
+    const { host, cluster, nodeName } = facts;
     if (host === undefined) return {};
     const seen = scenarioOf(host, cluster, nodeName);
     if (seen.kind === "refuse") return {};
-    const { verdict, member } = verdictOf({ ...situation, host });
+    const { verdict, member } = verdictOf({ ...facts, host });
     return {
         scenario: { number: seen.scenario, title: seen.title },
         ...(needsVerdict(seen.scenario, kindOf(role)) && { verdict }),

@@ -3,6 +3,7 @@ import { shareAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
 import type { Ticket } from "./bootstrap";
 import type { NodeKind } from "./inputs";
+import type { KnownNode } from "./outputs";
 
 /**
  * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which is stored with the
@@ -59,15 +60,10 @@ export interface DeclaredDependent {
 }
 
 /** A node that the program no longer has, identified by its state or by what the cluster records about it. */
-export interface DepartingNode {
+export interface DepartingNode extends KnownNode {
     readonly owner: string;
     readonly host: string;
     readonly nodeName: string;
-    readonly peerAddress?: string | undefined;
-    /** Hexadecimal. */
-    readonly memberId?: string | undefined;
-    readonly machineId?: string | undefined;
-    readonly token?: string | undefined;
     readonly lifecycle?: Lifecycle | undefined;
 }
 

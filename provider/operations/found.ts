@@ -7,55 +7,60 @@ import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
+import { recordResource } from "../stages/membership/record-resource";
 import type { HostOperation } from "../stages/operation";
 import { ANY_KEY, type NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
-import { clusterElsewhere } from "./session";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
-import { probePaths } from "./layout";
+import { probePaths } from "./reconcile/layout";
+import { clusterElsewhere } from "./reconcile/session";
 
 const STAGE = "reading the final node status";
-/** Seconds for one look; a connection that was cut answers nothing at all. */
-const LOOK_SECONDS = 10;
-const LOOK_AGAIN_EVERY = 1000;
+/** Seconds for one attempt, because a connection that was cut never responds. */
+const ATTEMPT_SECONDS = 10;
+const RETRY_INTERVAL = 1000;
 
-/**
- * Outputs of a node that is ready: asked afresh, so that they say what is there and not what was meant. The operation has
- * reached its end: where nobody can be asked any more, through whatever controller, they say what it knows itself.
- */
+/** Reads the outputs of a node whose pipeline has completed, and records its resource in the cluster. */
+export async function finishOperation(operation: HostOperation, run: Run): Promise<FoundOutputs> {
+    const found = await foundReady(operation, run);
+    await recordResource(operation, found.memberId, run.program.lifecycleOf(operation.inputs.owner));
+    return found;
+}
+
+/** Reads the node afresh, through alternating helpers. If none responds, the outputs come from what the operation has verified. */
 export async function foundReady(operation: HostOperation, run: Run): Promise<FoundOutputs> {
     const { inputs, log } = operation;
     const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
     for (let isOther = false; ; isOther = !isOther) {
         try {
             return await (isOther
-                ? lookElsewhere(operation, run, deadline)
-                : lookThrough(operation, operation.cluster, deadline));
+                ? readElsewhere(operation, run, deadline)
+                : readThrough(operation, operation.cluster, deadline));
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
             log.line(`${STAGE}: ${reasonOf(error)}`);
-            if (deadline.remaining <= LOOK_AGAIN_EVERY) return knownReady(operation);
+            if (deadline.remaining <= RETRY_INTERVAL) return knownReady(operation);
         }
-        await sleep(LOOK_AGAIN_EVERY);
+        await sleep(RETRY_INTERVAL);
     }
 }
 
-async function lookElsewhere(operation: HostOperation, run: Run, deadline: Deadline): Promise<FoundOutputs> {
+async function readElsewhere(operation: HostOperation, run: Run, deadline: Deadline): Promise<FoundOutputs> {
     const cluster = await clusterElsewhere({ inputs: operation.inputs, run }, operation.cluster);
     try {
-        return await lookThrough(operation, cluster, deadline);
+        return await readThrough(operation, cluster, deadline);
     } finally {
         cluster.close();
     }
 }
 
-async function lookThrough(
+async function readThrough(
     operation: HostOperation,
     cluster: ClusterConnection,
     deadline: Deadline,
 ): Promise<FoundOutputs> {
     const { target, inputs, peerAddress, nodeName, kind } = operation;
-    const limit = deadline.within(LOOK_SECONDS * 1000);
+    const limit = deadline.within(ATTEMPT_SECONDS * 1000);
     const late = (): TimeoutError =>
         new TimeoutError({ stage: STAGE, host: cluster.helper.address, what: `timed out reading Node ${nodeName}` });
     const [host, facts, node] = await Promise.all([
@@ -91,7 +96,7 @@ function knownReady(operation: HostOperation): FoundOutputs {
     };
 }
 
-/** Outputs of a node whose add did not end: enough to find it again, to go on or to take it back. */
+/** Outputs of an interrupted join: enough to resume it or to roll it back. */
 export function foundHalfMade(operation: HostOperation): FoundOutputs {
     const { memberId } = operation.progress;
     return {
@@ -120,7 +125,7 @@ function identity(operation: HostOperation): Omit<FoundOutputs, "status" | "stat
     };
 }
 
-/** The key that the machine has to show from now on: the program's, else the one that it showed. */
+/** The host key that is pinned from now on: the program's, or else the one that the host showed. */
 export function keyToKnow({ connection, host }: NodeInputs, shown: string | undefined): string | undefined {
     const { hostKey } = connection;
     if (hostKey === ANY_KEY) return undefined;

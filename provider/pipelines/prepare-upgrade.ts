@@ -6,6 +6,7 @@ import { Queue } from "../basics/queue";
 import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import { etcdStep } from "../model/etcd-upgrade";
+import type { NodeUpgrade } from "../decide/tasks/upgrade";
 import { checkVersionsToInstall, refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
@@ -17,7 +18,6 @@ import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
 import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
-import type { NodeUpgrade } from "./upgrade-node";
 
 /** A node whose own update starts only after this controller's. */
 export interface DependentUpgrade extends Preparation {

@@ -1,7 +1,6 @@
-import type { Rollback } from "../decide/plans/plan-rollback";
 import type { Repair } from "../decide/plans/repair-plan";
-import type { KnownSettings } from "../model/host";
-import type { NodeInputs } from "../model/inputs";
+import type { Changes } from "../decide/tasks/changes";
+import type { NodeUpdate } from "../decide/tasks/update";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { dropFiles, putFiles } from "../stages/files/program-files";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
@@ -16,26 +15,6 @@ import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
 import { expectedReinstall, reinstallNode, RESTART_ONLY } from "./reinstall-node";
 import { rollBackUpgrade } from "./switch-version";
-
-/** How the node differs from the program, besides what the repair table covers. */
-export interface Changes {
-    /** The inputs of the last successful run. */
-    readonly previous: NodeInputs;
-    readonly files: boolean;
-    /** What k0s was given, if it needs other settings now. Applying them usually restarts k0s. */
-    readonly settings: KnownSettings | undefined;
-    /** `restartTriggers` asks for a restart, whether or not the settings need one. */
-    readonly restart: boolean;
-    readonly labels: boolean;
-    readonly taints: boolean;
-}
-
-export interface NodeUpdate {
-    readonly repair: Repair;
-    readonly changes: Changes;
-    /** Set if the program has reverted an unfinished upgrade. */
-    readonly rollback?: Rollback | undefined;
-}
 
 /** Repairs a node and applies changed inputs. */
 export const updateNode = pipeline((_: HostOperation, { repair, changes, rollback }: NodeUpdate) => [

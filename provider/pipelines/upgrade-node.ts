@@ -1,7 +1,7 @@
 import { MkeError } from "../basics/errors";
 import { CORDON_ANNOTATION } from "../decide/host/names";
-import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { nodeNamed } from "../model/named";
+import type { NodeUpgrade } from "../decide/tasks/upgrade";
 import { checkVersions } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { runBeforeUpgrade } from "../stages/hooks";
@@ -13,10 +13,7 @@ import { drain, whileUnavailable } from "./drain";
 import { around, on, pipeline, step } from "./pipeline";
 import { finishUpgrade } from "./reconcile-node";
 import { switchVersion, verifySwitched } from "./switch-version";
-import { type NodeUpdate, updateNode } from "./update-node";
-
-/** An upgrade, and the other changes of the same run. */
-export type NodeUpgrade = Upgrade & NodeUpdate;
+import { updateNode } from "./update-node";
 
 /** Restarts one node with the staged binary and proves its health (safety.md 26). */
 export const upgradeNode = pipeline((operation: HostOperation, plan: NodeUpgrade) => [

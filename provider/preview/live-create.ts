@@ -14,17 +14,17 @@ import {
 } from "../decide/plans/predecessors";
 import { isRefusal, refuse } from "../decide/plans/refusal";
 import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import type { AddOnHost } from "../decide/tasks/add";
+import type { Facts } from "../decide/tasks/facts";
 import { holdsUnknown } from "../model/bag";
 import { ticketOn } from "../model/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
 import { survey } from "../operations/bootstrap/survey";
-import type { AddOnHost } from "../operations/decide";
-import { openDependent } from "../operations/dependents";
 import { type DryRun, withDryRun } from "../operations/dry-run";
-import type { Situation } from "../operations/look";
-import { openTarget, type Session } from "../operations/session";
-import { successionOf } from "../operations/remove-dead";
+import { openDependent } from "../operations/reconcile/dependents";
+import { successionOf } from "../operations/reconcile/remove-dead";
+import { openTarget } from "../operations/reconcile/target";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
@@ -42,13 +42,13 @@ export async function checkCreate(check: LiveCheck, given: NodeInputs, isCluster
             return false;
         }
         return await withDryRun(run, inputs, undefined, {
-            project: (session, situation) => {
-                const { removed, joined } = steps.before(situation.cluster.helper.clusterId);
+            project: (facts) => {
+                const { removed, joined } = steps.before(facts.cluster.helper.clusterId);
                 const others = joined.filter((host) => host !== inputs.host);
-                const cluster = clusterAfter(situation.cluster, { removed, joined: others });
-                return withoutDeadPredecessors(check, session, { ...situation, cluster });
+                const cluster = clusterAfter(facts.cluster, { removed, joined: others });
+                return withoutDeadPredecessors(check, { ...facts, cluster });
             },
-            use: (result, session) => reportCreate(check, result, session, isClusterAssumed),
+            use: (result) => reportCreate(check, result, isClusterAssumed),
         });
     } catch (error) {
         if (error instanceof NoClusterError) await checkHost(check, inputs, noCluster ?? reasonOf(error));
@@ -59,13 +59,12 @@ export async function checkCreate(check: LiveCheck, given: NodeInputs, isCluster
 
 /** A join or a controller's upgrade first removes the dead predecessors that block it (safety.md 25). */
 export function withoutDeadPredecessors(
-    { steps, report }: LiveCheck,
-    session: Session,
-    situation: Situation,
+    { run, steps, report }: LiveCheck,
+    facts: Facts,
     noun = "its predecessor",
 ): ClusterFacts {
-    const { cluster, nodeName } = situation;
-    const succession = successionOf(session, { situation, record: undefined, held: undefined });
+    const { cluster, nodeName } = facts;
+    const succession = successionOf(run, facts);
     const { clusterId } = cluster.helper;
     // The replacement of a dead node tolerates other broken nodes, which the dry run does not know.
     if (predecessorsOf(succession, cluster).some(({ isPermitted }) => isPermitted))
@@ -78,27 +77,22 @@ export function withoutDeadPredecessors(
     return withoutNodes(cluster, dead);
 }
 
-function reportCreate(
-    check: LiveCheck,
-    { create, situation }: DryRun,
-    session: Session,
-    isClusterAssumed: boolean,
-): boolean {
-    const { steps, report } = check;
+function reportCreate(check: LiveCheck, { create, facts }: DryRun, isClusterAssumed: boolean): boolean {
+    const { run, steps, report } = check;
     const {
         host,
         role,
         cluster: { controllers },
-    } = session.inputs;
-    const { cluster, nodeName } = situation;
+    } = facts.inputs;
+    const { cluster, nodeName } = facts;
     const { clusterId } = cluster.helper;
     if (role !== "worker") steps.clusters.set(clusterId, controllers);
-    if (situation.host === undefined) {
-        report.notChecked(JOIN, situation.unreachable ?? "the host is unreachable");
+    if (facts.host === undefined) {
+        report.notChecked(JOIN, facts.unreachable ?? "the host is unreachable");
         return false;
     }
     if (isRefusal(create)) {
-        const succession = successionOf(session, { situation, record: undefined, held: undefined });
+        const succession = successionOf(run, facts);
         const blocking = blockingPredecessors(succession, nodeName, cluster);
         const refusal =
             blocking.length === 0
@@ -112,7 +106,7 @@ function reportCreate(
     if (create.steps.kind === "adopt") return true;
     if (create.steps.kind !== "join") return false;
     if (role !== "worker") steps.add({ clusterId, joins: host });
-    if (upgradeByJoin(session.inputs, cluster) !== undefined) steps.add({ clusterId, changes: report.name });
+    if (upgradeByJoin(facts.inputs, cluster) !== undefined) steps.add({ clusterId, changes: report.name });
     return true;
 }
 

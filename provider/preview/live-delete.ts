@@ -14,7 +14,7 @@ import { shareAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
-import { candidatesFor } from "../operations/session";
+import { candidatesFor, newNode } from "../operations/reconcile/session";
 import { namedUnreachable } from "../run/permissions";
 import type { Component } from "../run/program";
 import type { FoundOutputs } from "../state/outputs";
@@ -34,7 +34,7 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
     const { run, steps, report } = check;
     const subject = removalOf(deleted.host);
     const pins = defined({ clusterId: other.cluster.id, caFingerprint: other.cluster.caFingerprint });
-    const candidates = candidatesFor({ inputs: other, run, state: {} }, pins.clusterId);
+    const candidates = candidatesFor(newNode(run, other, {}), pins.clusterId);
     const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
     const request = { candidates, pins, openHost, target: undefined, onlyToRead: true, silent: run.silent };
     const connection = await connectCluster({ ...request, log: silentLog, dataDir: other.dataDir }, deadline);

@@ -35,11 +35,11 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
     const earlier = steps.before(removal.clusterId, runsLast);
     let joined: readonly string[] = [];
     return withDryRun(run, withoutWaiting(inputs), state, {
-        project: (_, { cluster }) => {
+        project: ({ cluster }) => {
             joined = [...earlier.joined, ...pendingJoins(removal, cluster)];
             return clusterAfter(cluster, { removed: earlier.removed, joined });
         },
-        use: async ({ known, situation: { host, nodeName } }, { alone, cluster: { kube } }) => {
+        use: async ({ known, facts: { host, nodeName } }, { isAlone, cluster: { kube } }) => {
             if (known?.owner !== inputs.owner) return false;
             const plan = known.remove;
             const circumstances = {
@@ -49,7 +49,7 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
                 isHostUnreachable: host === undefined,
             };
             // The dry run treats its own helper as the last controller.
-            if (alone && joined.length > 0)
+            if (isAlone && joined.length > 0)
                 report.notChecked(subject, `it depends on the join of ${shortList(joined)}`);
             else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);

@@ -3,10 +3,9 @@ import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../b
 import { type Log, prefixedLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { type Circumstances, isDrainFatal, severityOf } from "../decide/plans/forecast";
-import type { Refusal } from "../decide/plans/refusal";
+import { type Refusal, refusedBy } from "../decide/plans/refusal";
 import type { DrainInputs } from "../model/inputs";
-import { PROBE_STAGE } from "../operations/probe-host";
-import { refusedBy } from "../operations/refused";
+import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
 import { forecastDrain } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";

@@ -4,9 +4,9 @@ import { clusterAfter } from "../decide/plans/forecast";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
-import { requireSameCluster } from "../operations/other-cluster";
-import { needsUpgrade } from "../operations/rolling-upgrade";
-import { storeWhileDown } from "../operations/store-while-down";
+import { editOf, mayStoreWhileDown } from "../operations/update/repair";
+import { requireSameCluster } from "../operations/update/update";
+import { needsUpgrade } from "../operations/upgrade/rolling-upgrade";
 import type { NodeOutputs } from "../state/outputs";
 import { describeAdd, withoutDeadPredecessors } from "./live-create";
 import { withoutWaiting } from "./live-inputs";
@@ -23,18 +23,16 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
     const earlier = steps.before(old.clusterId);
     return withDryRun(run, withoutWaiting(inputs), old, {
         olds: old,
-        project: (session, situation) => {
-            const cluster = clusterAfter(situation.cluster, earlier);
+        project: (facts) => {
+            const cluster = clusterAfter(facts.cluster, earlier);
             const restarts = inputs.role !== "worker" && needsUpgrade(old, inputs);
-            return restarts
-                ? withoutDeadPredecessors(check, session, { ...situation, cluster }, "the controller")
-                : cluster;
+            return restarts ? withoutDeadPredecessors(check, { ...facts, cluster }, "the controller") : cluster;
         },
-        use: async ({ known, situation }, session) => {
-            const { nodeName, host } = situation;
+        use: async ({ known, facts }, session) => {
+            const { nodeName, host } = facts;
             if (known === undefined) return false;
             const plan = known.update;
-            if (storeWhileDown({ ...session, inputs }, situation, old) !== undefined) {
+            if (mayStoreWhileDown(facts, editOf(old, inputs))) {
                 report.found("the host is unreachable, so the new settings are only stored");
                 return true;
             }

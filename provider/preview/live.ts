@@ -95,7 +95,7 @@ async function previewReplace(
         .before(clusterId)
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
     if (!isRetained && !isRemoved) {
-        const inputs = run.removalInputs(old, inputsOf(old));
+        const inputs = run.removalInputs(old);
         // Once its unknown inputs are resolved, the resource may not be replaced after all.
         const isTentative = missingInputs(given) !== undefined;
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };

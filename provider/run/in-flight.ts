@@ -8,14 +8,15 @@ import { shortList } from "../basics/text";
 import { addressesOf, isSameMachine, normalAddress, shareAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
-import { type FoundOutputs, resourceName } from "../state/outputs";
+import type { KnownNode } from "../model/outputs";
+import { resourceName } from "../state/outputs";
 
 export type Action = "add" | "update" | "upgrade" | "remove";
 
 /** What the other operations of a run know about the operation on one node. */
 export interface TrackedNode {
     readonly inputs: NodeInputs;
-    readonly state: Partial<FoundOutputs>;
+    readonly state: KnownNode;
     readonly progress: { readonly begun: boolean };
     /** The helper controller of a worker's add or update, during a round. The worker may depend on it afterwards. */
     helper?: { readonly host: string; readonly clusterId: string } | undefined;

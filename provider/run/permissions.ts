@@ -7,9 +7,8 @@ import { controllersIn } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
 
 /**
- * What the program says now of removals that need somebody's word, and of logins. A node that is replaced, or whose removal was
- * refused after its replacement had joined, is deleted with the outputs of an earlier run: without this, no change of the
- * program could ever let that removal happen, and a replacement would need keys that are no longer valid.
+ * The program's current removal permissions and credentials. A replaced node is deleted with the outputs of an earlier run, so without
+ * these no edit could permit its removal, and it would need keys that are no longer valid.
  */
 export class Permissions {
     private readonly said = new Map<string, Bag>();
@@ -55,6 +54,11 @@ export class Permissions {
 /** The hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
 export function namedUnreachable(): string[] {
     return (process.env[REMOVE_UNREACHABLE] ?? "").split(/[\s,]+/).filter((host) => host !== "");
+}
+
+/** True if the user permits removing dead nodes in this run. */
+export function mayRemoveDead({ onUnreachable }: NodeInputs): boolean {
+    return onUnreachable === "remove-from-cluster" || namedUnreachable().length > 0;
 }
 
 /** Stored inputs with the permissions, limits and credentials of `now`. Values that it lacks or does not know yet stay as stored. */

@@ -1,15 +1,13 @@
+import type { RunBackups } from "../model/backups";
 import type { Departures } from "../model/manifest";
 import type { Bag } from "../model/bag";
-import { KnownBackups } from "./backups";
 import { InFlight } from "./in-flight";
 import { KnownControllers } from "./known-controllers";
-import { KnownWorkers } from "./known-workers";
 import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
-import { Tokens } from "./tokens";
 import { Program } from "./program";
 import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
-import type { NodeOutputs } from "../state/outputs";
+import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { Rollout } from "./rollout";
 import { Declarations } from "./declarations";
 import { ReplacementTurns } from "./replacement-turns";
@@ -23,15 +21,14 @@ interface PrefetchedBinary {
     readonly remove: () => Promise<void>;
 }
 
-/**
- * What one process remembers from one operation to the next. Pulumi starts a process for each of its commands, so all of this is
- * about one `up`, `refresh` or `destroy`.
- */
+/** What one process remembers between operations. Pulumi starts a process for each `up`, `refresh` or `destroy`. */
 export class Run {
     readonly controllers = new KnownControllers();
-    readonly workers = new KnownWorkers();
-    readonly backups = new KnownBackups();
-    readonly tokens = new Tokens();
+    /**
+     * The ownership tokens of the resources that this process has seen or created. A delete leaves a host alone that has one of them,
+     * because the node's own replacement has taken the machine over (safety.md 6).
+     */
+    readonly tokens = new Set<string>();
     readonly permissions = new Permissions();
     readonly program = new Program();
     readonly declarations = new Declarations();
@@ -41,16 +38,16 @@ export class Run {
     readonly prefetched = new Map<string, PrefetchedBinary>();
     readonly silent = new SilentHosts();
     readonly inFlight = new InFlight();
+    /** IDs of the clusters whose last controller this process has removed. */
+    readonly endedClusters = new Set<string>();
     private readonly rollouts = new Map<string | undefined, Rollout>();
-    /**
-     * Ids of clusters whose last controller was removed. It is the record for what the same `destroy` deletes later; for the last
-     * controller itself, whose removal may be killed half-way, the record is in its machine's marker.
-     */
-    private readonly endedClusters = new Set<string>();
+    private readonly backups = new Map<string, RunBackups>();
+    /** The state of workers, by cluster and machine. An `up` shows it before its final deletes. */
+    private readonly workers = new Map<string, Bag>();
 
     /** The inputs that govern a removal: the stored ones, overridden by the current intent as far as it has reached this process. */
-    removalInputs(node: NodeOutputs, stored: NodeInputs): NodeInputs {
-        const own = this.permissions.addedTo(kindOf(node.role), stored);
+    removalInputs(node: NodeOutputs): NodeInputs {
+        const own = this.permissions.addedTo(kindOf(node.role), inputsOf(node));
         const component = this.program.droppedBy(node);
         const current = component === undefined ? own : withCurrentSettings(own, component.settings);
         const { owner } = this.declarations.resourceOf(node) ?? node;
@@ -75,20 +72,24 @@ export class Run {
         return rollout;
     }
 
-    clusterEnded(clusterId: string | undefined): void {
-        if (clusterId !== undefined) this.endedClusters.add(clusterId);
+    backupsOf(clusterId: string): RunBackups {
+        const backups = this.backups.get(clusterId) ?? {};
+        this.backups.set(clusterId, backups);
+        return backups;
     }
 
-    hasEnded(clusterId: string | undefined): boolean {
-        return clusterId !== undefined && this.endedClusters.has(clusterId);
+    workerOn(clusterId: string, machineId: string): Bag | undefined {
+        return this.workers.get(`${clusterId} ${machineId}`);
     }
 
-    /** Keeps what bags that Pulumi hands over (inputs or outputs) lead to. */
+    /** Indexes the inputs or outputs that Pulumi passes to this process. */
     remember(...bags: readonly Bag[]): void {
-        bags.forEach((bag) => {
+        for (const bag of bags) {
+            const { role, clusterId, machineId, token } = bag;
             this.controllers.remember(bag);
-            this.workers.remember(bag);
-            this.tokens.remember(bag);
-        });
+            if (typeof token === "string") this.tokens.add(token);
+            if (role === "worker" && typeof machineId === "string")
+                this.workers.set(`${String(clusterId)} ${machineId}`, bag);
+        }
     }
 }

@@ -7,7 +7,7 @@ import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
-import type { NodeIdentity } from "../decide/state/dead";
+import type { KnownNode } from "../model/outputs";
 
 /** What a pipeline works with: one node, one cluster, the lock that is held, and the facts the decision was made on. */
 export interface Operation {
@@ -32,7 +32,7 @@ export interface Operation {
     /** It removes or replaces a dead node: other broken nodes do not block it (safety.md 25). */
     readonly isRepair?: boolean;
     /** It may remove this node only while it is provably dead (safety.md 25). */
-    readonly presumedDead?: NodeIdentity | undefined;
+    readonly presumedDead?: KnownNode | undefined;
     /** Runs the action while no more nodes of the cluster drain than `drain.concurrency` allows (safety.md 21). */
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */

@@ -1,10 +1,10 @@
-import { environmentHash } from "../adapters/k0s/environment";
 import type { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { memberIdToHex } from "../model/cluster";
 import { givenFlags } from "../decide/host/flag-drift";
 import { markerOf } from "../decide/state/identity";
 import { OtherMachineError } from "../basics/errors";
+import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, PutOnHost } from "../model/host";
 import { forgetRemoved } from "./membership/record-removed";
 import type { HostOperation, Installation, Machine, Operation } from "./operation";

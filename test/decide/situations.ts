@@ -9,7 +9,7 @@ import {
 } from "../../provider/decide/plans/plan";
 import type { Refusal } from "../../provider/decide/plans/refusal";
 import type { ClusterFacts } from "../../provider/model/cluster";
-import { address, blankHost, cluster, controllerHost, member, memberId, OWNER, TOKEN } from "./build";
+import { address, blankHost, cluster, controllerHost, member, OWNER, TOKEN } from "./build";
 
 export const inputs = {
     owner: OWNER,
@@ -45,7 +45,7 @@ export function leaving(change: Partial<RemovalSituation> = {}): RemovalSituatio
         ...controller(),
         host: controllerHost("c3"),
         cluster: cluster(),
-        state: { token: TOKEN, machineId: "machine-c3", memberId: memberId("c3") },
+        state: { token: TOKEN, machineId: "machine-c3", memberId: "f03" },
         ...change,
     };
 }

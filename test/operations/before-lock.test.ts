@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
 import type { Kube, LeaseObject } from "../../provider/adapters/kube";
 import { refuse, type Refusal } from "../../provider/decide/plans/refusal";
-import type { Session } from "../../provider/operations/session";
-import { isChanging, leftToLock } from "../../provider/operations/under-lock";
+import { isChanging, leftToLock } from "../../provider/operations/reconcile/locks";
+import type { Session } from "../../provider/operations/reconcile/session";
 
 const LEARNER = refuse("an etcd member is still a learner", [], "quorum");
 const NAMED = refuse("the name c3 is taken", [], "name-taken");

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { silentLog } from "../../provider/basics/log";
-import { decideAdd, decideRebuild, decideRemove, decideRepair, knowledgeOf } from "../../provider/operations/decide";
-import { decideUpdate } from "../../provider/operations/decide-update";
-import type { Situation } from "../../provider/operations/look";
-import { refusedBy } from "../../provider/operations/refused";
+import { refusedBy } from "../../provider/decide/plans/refusal";
+import { decideAdd } from "../../provider/decide/tasks/add";
+import type { Facts, Situation } from "../../provider/decide/tasks/facts";
+import { decideRemove } from "../../provider/decide/tasks/remove";
+import { decideRebuild, decideRepair, decideUpdate } from "../../provider/decide/tasks/update";
 import type { HostFacts } from "../../provider/model/host";
+import { factsOf } from "../../provider/operations/reconcile/facts";
+import { newNode, type Session } from "../../provider/operations/reconcile/session";
+import { settled, type Transient } from "../../provider/operations/reconcile/settled";
 import { Run } from "../../provider/run/run";
-import { type Passing, settled } from "../../provider/operations/settled";
-import type { Session } from "../../provider/operations/session";
 import { completeInputs } from "../../provider/inputs/check";
 import {
     address,
@@ -17,7 +19,6 @@ import {
     controllerHost,
     marker,
     member,
-    memberId,
     node,
     OWNER,
     record,
@@ -27,32 +28,25 @@ import {
 import { refused } from "../decide/situations";
 import { type SceneOptions, scene } from "../world/support/fake-operation";
 
+const STATE = { memberId: "f03", machineId: "machine-c3", token: TOKEN };
+
 const session = ({ inputs = {}, ...options }: SceneOptions = {}): Session => {
     const { operation } = scene({ ...options, inputs: { owner: OWNER, ...inputs } });
+    const node = newNode(new Run(), operation.inputs, STATE);
     const probe = (): Promise<HostFacts> => Promise.resolve(operation.hostFacts);
-    return {
-        ...operation,
-        requested: operation.inputs,
-        run: new Run(),
-        probe,
-        alone: false,
-        isHelperRemoved: () => false,
-        close: () => undefined,
-    };
+    return { ...operation, ...node, node, probe, isAlone: false, isHelperRemoved: () => false, close: () => undefined };
 };
 
 const situation = (change: Partial<Situation> = {}): Situation => ({
     host: controllerHost("c3"),
-    unreachable: undefined,
-    otherHostKey: false,
     cluster: cluster(),
     nodeName: "c3",
     peerAddress: address("c3"),
-    targetEtcd: undefined,
     ...change,
 });
 
-const knowledge = knowledgeOf({ memberId: "f03", machineId: "machine-c3", token: TOKEN });
+const facts = (of: Session, seen: Situation, more: Partial<Facts> = {}): Facts => ({ ...factsOf(of, seen), ...more });
+const gathered = (change: Partial<Situation> = {}): Facts => facts(session(), situation(change));
 
 describe("a host that k0sctl works on", () => {
     const locked = (change: Partial<Situation> = {}): Situation => {
@@ -62,7 +56,7 @@ describe("a host that k0sctl works on", () => {
     };
 
     it("is refused by the name of the lock's holder, for add and remove, and looked at again", () => {
-        for (const plan of [decideAdd(session(), locked(), knowledge), decideRemove(session(), locked(), knowledge)]) {
+        for (const plan of [decideAdd(facts(session(), locked())), decideRemove(facts(session(), locked()))]) {
             const { what, topic, lookAgain } = refused(plan);
             assert.deepEqual([topic, lookAgain], ["lock-held", true]);
             assert.match(what, /laptop-123/);
@@ -70,21 +64,7 @@ describe("a host that k0sctl works on", () => {
     });
 
     it("is like any other once the lock is not touched any more", () => {
-        assert.equal(decideRemove(session(), situation(), knowledge).kind, "remove");
-    });
-});
-
-describe("what is known from an earlier run", () => {
-    it("has the member ID as a number", () => {
-        assert.deepEqual(knowledge, {
-            state: { memberId: memberId("c3"), machineId: "machine-c3", token: TOKEN },
-            record: undefined,
-        });
-    });
-
-    it("is nothing for a fresh resource, besides what the lock tells", () => {
-        const told = record("add");
-        assert.deepEqual(knowledgeOf({}, told), { state: {}, record: told });
+        assert.equal(decideRemove(facts(session(), situation())).kind, "remove");
     });
 });
 
@@ -95,8 +75,8 @@ describe("a decision", () => {
 
     it("is made on one look where nothing will pass by itself", async () => {
         let looks = 0;
-        const look = async (): Promise<Situation> => situation({ nodeName: `look ${(looks += 1)}` });
-        const { situation: seen } = await settled<Passing>(patience, look, () => ({
+        const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
+        const { facts: seen } = await settled<Transient>(patience, look, () => ({
             lookAgain: false,
         }));
         assert.equal(seen.nodeName, "look 1");
@@ -104,11 +84,11 @@ describe("a decision", () => {
 
     it("is made again on another look while what was seen may pass by itself", async () => {
         let looks = 0;
-        const look = async (): Promise<Situation> => situation({ nodeName: `look ${(looks += 1)}` });
-        const second = await settled<Passing>(patience, look, ({ nodeName }) => ({
+        const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
+        const second = await settled<Transient>(patience, look, ({ nodeName }) => ({
             lookAgain: nodeName === "look 1",
         }));
-        assert.equal(second.situation.nodeName, "look 2");
+        assert.equal(second.facts.nodeName, "look 2");
         assert.equal(second.plan.lookAgain, false);
     });
 
@@ -122,7 +102,7 @@ describe("a decision", () => {
             const plans = [{ lookAgain: true, lookAgainFor: 60 }];
             await settled(
                 { inputs, log: { line: (line: string) => void lines.push(line) } },
-                async () => situation(),
+                async () => gathered(),
                 () => plans.pop() ?? { lookAgain: false },
             );
             assert.match(lines.join(), new RegExp(`retrying for up to ${told} s: `));
@@ -132,11 +112,11 @@ describe("a decision", () => {
 
 describe("what outlasts the patience before a lock", () => {
     const node = { inputs: { timeouts: { ...TIMEOUTS, ready: 0.001 } }, log: silentLog };
-    const seen = async (): Promise<Situation> => situation();
+    const seen = async (): Promise<Facts> => gathered();
     const open = { lookAgain: true, what: "its kubelet does not answer" };
 
     it("is not waited for again under it, unless it is something else by then", async () => {
-        const before = await settled<Passing>(node, seen, () => open);
+        const before = await settled<Transient>(node, seen, () => open);
         assert.ok("outlasted" in before);
         for (const [what, looks] of [
             [open.what, 1],
@@ -144,7 +124,7 @@ describe("what outlasts the patience before a lock", () => {
         ] as const) {
             const plans = [{ lookAgain: false }, { lookAgain: true, what }];
             const patient = { ...node, inputs: { timeouts: TIMEOUTS } };
-            await settled<Passing>(patient, seen, () => plans.pop() ?? open, before.outlasted);
+            await settled<Transient>(patient, seen, () => plans.pop() ?? open, before.outlasted);
             assert.equal(2 - plans.length, looks, what);
         }
     });
@@ -152,7 +132,7 @@ describe("what outlasts the patience before a lock", () => {
     it("is waited for again where the lock was not free", async () => {
         const before = { what: open.what, at: performance.now() - 60_000 };
         const plans = [{ lookAgain: false }, open];
-        await settled<Passing>({ ...node, inputs: { timeouts: TIMEOUTS } }, seen, () => plans.pop() ?? open, before);
+        await settled<Transient>({ ...node, inputs: { timeouts: TIMEOUTS } }, seen, () => plans.pop() ?? open, before);
         assert.equal(plans.length, 0);
     });
 });
@@ -174,12 +154,12 @@ describe("a decision that is waited for", () => {
                 inputs: { timeouts: TIMEOUTS },
                 log: { line: (line: string) => void lines.push(line) },
             };
-            const first = decide(session(), seen, knowledge);
+            const first = decide(facts(session(), seen));
             assert.ok(first?.lookAgain);
             const plans = [first];
             await settled(
                 patience,
-                async () => seen,
+                async () => facts(session(), seen),
                 () => plans.pop() ?? { lookAgain: false },
             );
             assert.match(lines.join("\n"), /^possibly transient, retrying for up to 30 s: /);
@@ -192,44 +172,45 @@ describe("a decision that is waited for", () => {
 describe("deciding an add", () => {
     it("refuses a host that does not answer, in the words of its connection and with a next step", () => {
         const silent = situation({ host: undefined, unreachable: "connection timed out" });
-        const { what, advice = "" } = refused(decideAdd(session(), silent, knowledge));
+        const { what, advice = "" } = refused(decideAdd(facts(session(), silent)));
         assert.match(what, /is unreachable: connection timed out/);
         assert.match(advice, /sshd is running, then run again/);
     });
 
     it("goes by the limits of the program", () => {
         const blank = situation({ host: blankHost("c3"), cluster: cluster({}, ["c1", "c2"]) });
-        const plan = decideAdd(session(), blank, knowledgeOf({ token: TOKEN }));
+        const plan = decideAdd(facts(session(), blank, { state: { token: TOKEN } }));
         assert.equal(plan.kind, "add");
         const limited = { ...session().inputs.cluster, maxControllers: 2 };
-        const plan2 = decideAdd(session({ inputs: { cluster: limited } }), blank, knowledgeOf({ token: TOKEN }));
+        const plan2 = decideAdd(facts(session({ inputs: { cluster: limited } }), blank, { state: { token: TOKEN } }));
         assert.match(refused(plan2).what + refused(plan2).evidence.join(), /maxControllers/);
     });
 
     it("goes by who serves the target's own etcd", () => {
         const foreign = situation({ targetEtcd: { clusterId: 0xbadn, memberIds: [1n] } });
-        assert.equal(refused(decideAdd(session(), foreign, knowledge)).topic, "second-cluster");
+        assert.equal(refused(decideAdd(facts(session(), foreign))).topic, "second-cluster");
     });
 });
 
 describe("deciding a removal", () => {
     it("leaves a node alone whose newer owner was made in this process", () => {
         const removing = session();
-        const token = removing.run.tokens.make();
+        const token = "of the successor";
+        removing.run.tokens.add(token);
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token }) });
-        assert.equal(decideRemove(removing, situation({ host }), knowledge).kind, "leave-alone");
+        assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
     it("leaves a node alone whose newer owner is in the state, made by an update that ended early", () => {
         const removing = session();
-        removing.run.tokens.remember({ token: "of the replacement" });
+        removing.run.remember({ token: "of the replacement" });
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of the replacement" }) });
-        assert.equal(decideRemove(removing, situation({ host }), knowledge).kind, "leave-alone");
+        assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
     it("refuses a node whose newer owner was made elsewhere", () => {
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of another process" }) });
-        assert.equal(decideRemove(session(), situation({ host }), knowledge).kind, "refuse");
+        assert.equal(decideRemove(facts(session(), situation({ host }))).kind, "refuse");
     });
 
     it("strands no workers, whose way to the API is in the cluster's configuration", () => {
@@ -243,9 +224,9 @@ describe("deciding a removal", () => {
             [external, address("c3")],
             [session(), "k8s.example.com"],
         ] as const) {
-            assert.equal(refused(decideRemove(some, through(server), knowledge)).topic, "stranded-workers");
+            assert.equal(refused(decideRemove(facts(some, through(server)))).topic, "stranded-workers");
         }
-        assert.equal(decideRemove(external, through("k8s.example.com"), knowledge).kind, "remove");
+        assert.equal(decideRemove(facts(external, through("k8s.example.com"))).kind, "remove");
     });
 });
 
@@ -270,7 +251,7 @@ describe("deciding a rebuild", () => {
     const decide = (inputs: SceneOptions["inputs"], seen: Situation = gone) => {
         const off = { os: false, minCpus: false, minMemoryMiB: false, minDiskMiB: false } as const;
         const preflight = { ...off, cgroupV2: false, maxClockSkew: false } as const;
-        return decideRebuild(session({ inputs: { preflight, ...inputs } }), seen, knowledge);
+        return decideRebuild(facts(session({ inputs: { preflight, ...inputs } }), seen));
     };
 
     it("takes nothing out that could not come back: not below the oldest k0s, nor onto a host that pre-flight refuses", () => {
@@ -296,42 +277,43 @@ describe("a refusal after an earlier run of ours that did not end", () => {
     it("says only of this run that nothing was changed", () => {
         const asked = session({ inputs: { cluster: limited } });
         const messageOf = (plan: { readonly kind: string }): string => refusedBy(refused(plan), "10.0.0.3").message;
-        assert.match(messageOf(decideRemove(asked, refusing, knowledge)), /\nNothing was changed on this node\./);
+        assert.match(messageOf(decideRemove(facts(asked, refusing))), /\nNothing was changed on this node\./);
         for (const kind of ["remove", "reinstall"] as const) {
-            const begun = { ...knowledge, record: record(kind) };
-            assert.match(messageOf(decideRemove(asked, refusing, begun)), /\nNothing more was changed on this node\./);
-            const mark = controllerHost("c3", { marker: marker("c3", "controller", { operation: record(kind) }) });
-            const marked = { ...refusing, host: mark };
+            const begun = { record: record(kind) };
             assert.match(
-                messageOf(decideRemove(asked, marked, knowledge)),
+                messageOf(decideRemove(facts(asked, refusing, begun))),
                 /\nNothing more was changed on this node\./,
             );
+            const mark = controllerHost("c3", { marker: marker("c3", "controller", { operation: record(kind) }) });
+            const marked = { ...refusing, host: mark };
+            assert.match(messageOf(decideRemove(facts(asked, marked))), /\nNothing more was changed on this node\./);
             const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachable: "another host key" };
-            assert.match(messageOf(decideUpdate(asked, keyed, begun)), / Nothing more was changed on this node\./);
+            assert.match(
+                messageOf(decideUpdate(facts(asked, keyed, begun))),
+                / Nothing more was changed on this node\./,
+            );
         }
-        const others = { ...knowledge, record: record("remove", { owner: "organization/other/dev/x" }) };
-        assert.match(messageOf(decideRemove(asked, refusing, others)), /\nNothing was changed on this node\./);
+        const others = { record: record("remove", { owner: "organization/other/dev/x" }) };
+        assert.match(messageOf(decideRemove(facts(asked, refusing, others))), /\nNothing was changed on this node\./);
     });
 });
 
 describe("deciding a repair", () => {
     it("cannot be done for a host that does not answer", () => {
-        assert.equal(decideRepair(session(), situation({ host: undefined }), knowledge), undefined);
+        assert.equal(decideRepair(facts(session(), situation({ host: undefined }))), undefined);
     });
 
     it("finds nothing to do on a healthy node", () => {
         const marked = cluster({ nodes: cluster().nodes.map((one) => ({ ...one, annotations: annotations() })) });
-        assert.deepEqual(decideRepair(session(), situation({ cluster: marked }), knowledge)?.drift, []);
+        assert.deepEqual(decideRepair(facts(session(), situation({ cluster: marked })))?.drift, []);
     });
 
     it("knows the worker's own role", () => {
         const seen = { host: workerHost("w1"), nodeName: "w1", peerAddress: address("w1") };
         const nodes = [node("w1", { ready: false, annotations: annotations() })];
-        const known = knowledgeOf({ machineId: "machine-w1", token: TOKEN });
+        const known = { state: { machineId: "machine-w1", token: TOKEN } };
         const repair = decideRepair(
-            session({ name: "w1" }),
-            situation({ ...seen, cluster: cluster({ nodes }) }),
-            known,
+            facts(session({ name: "w1" }), situation({ ...seen, cluster: cluster({ nodes }) }), known),
         );
         assert.deepEqual([repair?.action, repair?.drift], ["wait-ready", ["Node w1 is NotReady"]]);
     });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, it } from "mocha";
-import { Prefetch } from "../../provider/operations/prefetch";
-import { openTarget } from "../../provider/operations/session";
+import { Prefetch } from "../../provider/operations/create/prefetch";
+import { newNode } from "../../provider/operations/reconcile/session";
+import { openTarget } from "../../provider/operations/reconcile/target";
 import { Run } from "../../provider/run/run";
 import { PARALLEL_COPIES } from "../../provider/stages/files/stage-binary";
-import { newProgress } from "../../provider/stages/operation";
 import { inputsOf } from "../../provider/state/outputs";
 import { K0S_VERSION } from "../world/sim";
 import { World } from "../world/support/interruption";
@@ -19,7 +19,7 @@ describe("copying k0s to a large pool in advance", function () {
         world = await World.start([]);
         const { sim } = world;
         const { outs } = await world.create("c1");
-        const node = { inputs: inputsOf(outs), run: new Run(), state: {}, progress: newProgress() };
+        const node = newNode(new Run(), inputsOf(outs), {});
         const workers = Array.from({ length: PARALLEL_COPIES + 2 }, (_, at) =>
             sim.host(`worker-${at}`, { address: `10.77.9.${at + 1}` }),
         );

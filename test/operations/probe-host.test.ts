@@ -4,8 +4,8 @@ import type { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
 import type { ClusterFacts } from "../../provider/model/cluster";
-import { probeUnlessDead } from "../../provider/operations/probe-host";
-import type { Session } from "../../provider/operations/session";
+import { probeUnlessDead } from "../../provider/operations/reconcile/probe-host";
+import type { Session } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
 
 const NOW = 1_000_000;
@@ -22,8 +22,14 @@ async function attempts(cluster: object): Promise<string[]> {
     run.silent.add("10.0.0.5", performance.now() - 60_000);
     const inputs = { host: "10.0.0.5", timeouts: { connect: 300 }, connection: { perDialTimeout: 15 } };
     const facts = { members: [], nodes: [node], heartbeats: {}, now: NOW, ...cluster } as unknown as ClusterFacts;
-    const session = { run, inputs, probe, log: silentLog } as unknown as Session;
-    await probeUnlessDead(session, { nodeName: "w1", machineId: "m1" }, Promise.resolve(facts));
+    const session = {
+        run,
+        inputs,
+        state: { nodeName: "w1", machineId: "m1" },
+        probe,
+        log: silentLog,
+    } as unknown as Session;
+    await probeUnlessDead(session, "update", Promise.resolve(facts));
     return limits;
 }
 

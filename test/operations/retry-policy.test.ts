@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { ConnectionError, LockError, RefusedError } from "../../provider/basics/errors";
-import { type Again, Retries, retryAfter } from "../../provider/operations/retry-policy";
-import type { Purpose } from "../../provider/operations/session";
+import { type Again, Retries, retryAfter } from "../../provider/operations/reconcile/retry-policy";
+import type { Purpose } from "../../provider/operations/reconcile/session";
 import { newProgress } from "../../provider/stages/operation";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });

@@ -5,9 +5,9 @@ import { resolveRoute } from "../../provider/adapters/ssh/route";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
+import { gatherFacts, gatherSharedFacts } from "../../provider/operations/reconcile/facts";
+import { newNode, openSession, type Session } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
-import { glance, look } from "../../provider/operations/look";
-import { openSession, type Session } from "../../provider/operations/session";
 import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
 import { World } from "../scenes/matrix/world";
 import { newRun } from "../world/support/provider";
@@ -41,14 +41,14 @@ describe("a host that does not answer", () => {
 
     it("is silent for a refresh where it takes the login and nothing more; for a decision that is no answer", async () => {
         const outs = world.state?.outs as unknown as NodeOutputs;
-        const session = await openSession({ inputs: inputsOf(outs), state: outs, run: new Run() });
+        const session = await openSession(newNode(new Run(), inputsOf(outs), outs), "change");
         try {
             const probe = (): Promise<never> => Promise.reject(late);
             const hung: Session = { ...session, probe };
-            const seen = await glance(hung, outs);
+            const seen = await gatherSharedFacts(hung);
             assert.ok(!("again" in seen));
             assert.deepEqual([seen.host, seen.unreachable, seen.otherHostKey], [undefined, late.message, false]);
-            await assert.rejects(look(hung, outs), TimeoutError);
+            await assert.rejects(gatherFacts(hung, "update"), TimeoutError);
         } finally {
             session.close();
         }

@@ -119,7 +119,7 @@ describe("the entry of the provider", () => {
     it("remembers the tokens of resources in the state", async () => {
         await controller.diff("id", { ...stored(), token: "of a resource" }, checked());
         await controller.delete("id", { ...stored(), token: "of one that goes" });
-        const tokens = run.tokens.all();
+        const tokens = [...run.tokens];
         assert.ok(tokens.includes("of a resource") && tokens.includes("of one that goes"));
     });
 

@@ -4,7 +4,7 @@ import { describe, it } from "mocha";
 import { Queues } from "../../provider/basics/queue";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type End, Retries } from "../../provider/operations/retry-policy";
+import { type End, Retries } from "../../provider/operations/reconcile/retry-policy";
 import { InFlight, quietSince, type TrackedNode, untilEnded } from "../../provider/run/in-flight";
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";

@@ -4,7 +4,7 @@ import type { Bag } from "../../provider/model/bag";
 import { REMOVE_UNREACHABLE } from "../../provider/model/intent";
 import { nodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import type { NodeOutputs } from "../../provider/state/outputs";
 
 const POOL = "org/project/prod/mke:index:WorkerPool::worker-";
 const PERMITTED = "remove-from-cluster";
@@ -22,7 +22,7 @@ async function runWith(settings: Bag): Promise<Run> {
 
 function permissionOf(run: Run, key: string, more: Bag = {}): string {
     const stored = { owner: POOL + key, host: "10.0.1.3", role: "worker", cluster, ...more } as unknown as NodeOutputs;
-    return run.removalInputs(stored, inputsOf(stored)).onUnreachable;
+    return run.removalInputs(stored).onUnreachable;
 }
 
 describe("the current intent in a delete", () => {

@@ -1,5 +1,4 @@
-import { createHash } from "node:crypto";
-import type { NodeInputs, NodeKind } from "../../model/inputs";
+import type { NodeKind } from "../../model/inputs";
 import type { Init } from "./unit-file";
 
 /**
@@ -11,22 +10,6 @@ export const ENVIRONMENT_PATH = "/etc/pulumi-mke/k0s.env";
 /** A file that is not there starts k0s without it, which is better than no k0s. */
 const DROP_IN = `[Service]\nEnvironmentFile=-${ENVIRONMENT_PATH}\n`;
 const LINE = `set -a; [ ! -r ${ENVIRONMENT_PATH} ] || . ${ENVIRONMENT_PATH}; set +a\n`;
-
-type Variables = NodeInputs["environment"];
-
-/** The file's content, which systemd and a shell read alike; undefined: there are none. */
-export function environmentText(variables: Variables): string | undefined {
-    const lines = Object.keys(variables)
-        .sort()
-        .map((name) => `${name}="${(variables[name] ?? "").replace(/["\\`$]/g, "\\$&")}"\n`);
-    return lines.length === 0 ? undefined : lines.join("");
-}
-
-/** SHA-256 of that file, all that is ever noted of it. */
-export function environmentHash(variables: Variables): string | undefined {
-    const text = environmentText(variables);
-    return text === undefined ? undefined : createHash("sha256").update(text).digest("hex");
-}
 
 /** Where the service is told to read it: a drop-in of ours for systemd, for OpenRC its settings, which others write as well. */
 export function referencePath(init: Init, role: NodeKind): string {

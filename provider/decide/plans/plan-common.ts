@@ -1,5 +1,12 @@
 import { defined } from "../../basics/defined";
-import { type ClusterFacts, type Member, memberIdFromHex, memberIdToHex, type NodeObject } from "../../model/cluster";
+import {
+    type ClusterFacts,
+    type Member,
+    memberIdFromHex,
+    memberIdIn,
+    memberIdToHex,
+    type NodeObject,
+} from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { addressesOf, normalAddress } from "../../model/addresses";
@@ -77,7 +84,7 @@ export function verdictOf({
             addresses,
             nodeName,
             ...(host === undefined ? {} : { hostName: objectNameOf(host) }),
-            ...defined({ memberId: state?.memberId }),
+            ...defined({ memberId: memberIdIn(state?.memberId) }),
         },
         cluster,
     );

@@ -1,6 +1,7 @@
 import type { ClusterFacts, ControlNodeObject, EtcdMemberObject, Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
+import type { KnownNode } from "../../model/outputs";
 import type { VerdictReport } from "../state/etcd-verdict";
 import type { Ownership } from "../state/identity";
 import type { AddSteps, RemoveSteps, Scenario } from "../tables/matrix-steps";
@@ -18,12 +19,12 @@ export interface AddSituation extends ApiAccess {
     readonly peerAddress: string;
     readonly state?: KnownNode;
     /** What the target's own etcd serves; undefined where it provably serves nothing (safety.md 2). */
-    readonly targetEtcd?: TargetEtcd | SilentEtcd;
+    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
     /** Record found in the lock, in addition to the one in the host's marker (safety.md 11). */
-    readonly record?: OperationRecord;
+    readonly record?: OperationRecord | undefined;
     readonly inputs: PlanInputs;
     /** A new resource: with `adopt: "required"` its host must be a node already. */
-    readonly isNew?: true;
+    readonly isNew?: true | undefined;
 }
 
 /** A removal may have to do without the host. */
@@ -35,12 +36,6 @@ export type RemovalSituation = Omit<AddSituation, "host"> & {
     /** Tokens that creates of this process wrote: a newer owner of the node that this delete must leave alone. */
     readonly tokensOfThisProcess?: readonly string[];
 };
-
-export interface KnownNode {
-    readonly memberId?: bigint;
-    readonly machineId?: string;
-    readonly token?: string;
-}
 
 export interface TargetEtcd {
     readonly clusterId: bigint;

@@ -1,7 +1,8 @@
+import { RefusedError } from "../../basics/errors";
 import type { Topic } from "../../model/topics";
 import { defined } from "../../basics/defined";
 
-/** "Report, fail": nothing is changed. The caller turns it into a RefusedError. */
+/** "Report, fail": nothing is changed. The caller throws `refusedBy` it. */
 export interface Refusal {
     readonly kind: "refuse";
     /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
@@ -48,3 +49,10 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
 export const NOT_BEGUN_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
+
+/** The error that a refusal ends an operation with. */
+export function refusedBy(refusal: Refusal, host: string): RefusedError {
+    const { stage = "planning the operation", what, evidence, topic, advice, begun = false, saysAll } = refusal;
+    const said = [...(saysAll === true ? [] : [unchanged(begun)]), ...(advice === undefined ? [] : [advice])];
+    return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: said.join(" "), topic });
+}

@@ -4,7 +4,8 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { Verdict } from "../tables/verdicts";
-import type { KnownNode, SilentEtcd, TargetEtcd } from "./plan-types";
+import type { KnownNode } from "../../model/outputs";
+import type { SilentEtcd, TargetEtcd } from "./plan-types";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded";
 import type { Topic } from "../../model/topics";
@@ -40,20 +41,20 @@ export interface RepairSituation {
     readonly labels: Readonly<Record<string, string>>;
     /** Of these only those count that we are known to have set. */
     readonly taints: readonly string[];
-    readonly waitFor?: "ready" | "registered";
+    readonly waitFor?: "ready" | "registered" | undefined;
     /** The same: of these only those that the marker notes. */
     readonly installFlags: readonly string[];
     /** And again: only where the marker notes that its service was given them. */
     readonly environment: NodeInputs["environment"];
     /** And again. */
     readonly files: NodeInputs["files"];
-    readonly targetEtcd?: TargetEtcd | SilentEtcd;
+    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
     /** How its workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departing?: readonly string[];
     /** Found in the lock: what an earlier holder left unfinished (safety.md 11). */
-    readonly record?: OperationRecord;
+    readonly record?: OperationRecord | undefined;
 }
 
 /** Nothing besides: what most repairs have in common. */

@@ -1,3 +1,4 @@
+import { memberIdIn } from "../../model/cluster";
 import type { RepairAction } from "../tables/mending";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf, type NodeKind } from "../../model/inputs";
@@ -101,7 +102,9 @@ function actionOf(
     if (unit === undefined || (kind === "controller" && !host.data.etcdDatabase)) return "rebuild";
     // Its database is that of the member in state; another one at its address is not the one that would start.
     const isOther =
-        state.memberId !== undefined && verdict?.member !== undefined && verdict.member.id !== state.memberId;
+        state.memberId !== undefined &&
+        verdict?.member !== undefined &&
+        verdict.member.id !== memberIdIn(state.memberId);
     if (isOther) return "fail";
     return isStarting(unit) ? "wait-ready" : "start";
 }

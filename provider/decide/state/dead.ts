@@ -3,20 +3,13 @@ import { type ClusterFacts, type Member, memberIdToHex } from "../../model/clust
 import { DEAD_AFTER, heartbeatAge } from "../../model/heartbeats";
 import type { HostFacts } from "../../model/host";
 import { nodeNamed } from "../../model/named";
+import type { KnownNode } from "../../model/outputs";
 import { holdsK0s } from "../plans/bootstrap";
 import { type Life, lifeOf, type Traces } from "./alive";
 import type { Exempt } from "./cluster-health";
 
-/** What identifies a node without asking its host. */
-export interface NodeIdentity {
-    readonly nodeName?: string | undefined;
-    readonly machineId?: string | undefined;
-    /** Hexadecimal. */
-    readonly memberId?: string | undefined;
-}
-
 /** Its Node and its etcd member. A Node of the same name on another machine is not its own. */
-export function tracesOf({ nodeName, machineId, memberId }: NodeIdentity, cluster: ClusterFacts): Traces {
+export function tracesOf({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): Traces {
     const node = nodeNamed(cluster.nodes, nodeName);
     return {
         node: ["", machineId].includes(node?.machineId) ? node : undefined,
@@ -25,7 +18,7 @@ export function tracesOf({ nodeName, machineId, memberId }: NodeIdentity, cluste
 }
 
 /** The cluster's verdict: dead means no healthy etcd member, and no heartbeat of kubelet or k0s for a minute (safety.md 25). */
-export function livenessOf(identity: NodeIdentity, cluster: ClusterFacts): Life {
+export function livenessOf(identity: KnownNode, cluster: ClusterFacts): Life {
     const traces = tracesOf(identity, cluster);
     const life = lifeOf(traces, cluster);
     const { member } = traces;
@@ -40,7 +33,7 @@ export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): bo
 }
 
 /** True if the node does its job: its etcd member is healthy and its Node is Ready, as far as it has them. */
-export function isServing(identity: NodeIdentity, cluster: ClusterFacts): boolean {
+export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
     const { node, member } = tracesOf(identity, cluster);
     if (node === undefined && member === undefined) return false;
     return (node?.ready ?? true) && (member === undefined || member.health === "healthy");

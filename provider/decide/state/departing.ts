@@ -7,19 +7,20 @@ import type { Exempt } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
 /**
- * The nodes of the stack of `owner` that the program has dropped, or whose resource it has given another host. A targeted run may not
+ * The nodes of the stack of `owner` that the program has dropped, or whose resource it has given another host or machine. A targeted run may not
  * delete them, so this is never a reason to remove one.
  */
 function droppedAmong(nodes: readonly RecordedNode[], owner: string, { declared, named }: Departures): RecordedNode[] {
-    const byOwner = new Map(
-        declared.flatMap((one) => [one.owner, one.formerOwner].map((name) => [name, one] as const)),
-    );
-    const hosts = declared.flatMap(({ host }) => host ?? []);
-    return nodes.filter(({ owner: own, host, peerAddress = host, isProgramHost }) => {
-        if (partsOf(own).stack !== partsOf(owner).stack || shareAddress([host, peerAddress], hosts)) return false;
+    return nodes.filter((node) => {
+        const { host, peerAddress = host, machineId = "" } = node;
+        if (partsOf(node.owner).stack !== partsOf(owner).stack) return false;
+        const resource = declared.findLast((one) => one.owner === node.owner || one.formerOwner === node.owner);
+        const hasOtherMachine = machineId !== "" && (resource?.machineId ?? machineId) !== machineId;
+        if (hasOtherMachine && node.memberId === undefined) return true;
+        if (declared.some((one) => one.host !== undefined && shareAddress([host, peerAddress], [one.host])))
+            return false;
         if (shareAddress([host, peerAddress], named)) return true;
-        const resource = byOwner.get(own);
-        return resource === undefined ? declared.length > 0 : isProgramHost && resource.host !== undefined;
+        return resource === undefined ? declared.length > 0 : node.isProgramHost && resource.host !== undefined;
     });
 }
 

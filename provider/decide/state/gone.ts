@@ -1,7 +1,7 @@
-import type { ClusterFacts } from "../../model/cluster";
+import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { addressesOf, shareAddress } from "../../model/addresses";
-import type { KnownNode } from "../plans/plan-types";
+import type { KnownNode } from "../../model/outputs";
 
 export interface GoneSituation {
     /** undefined: unreachable, which is not gone. */
@@ -25,11 +25,11 @@ function isBlank({ units, data }: HostFacts): boolean {
 function isInCluster({ cluster, nodeName, peerAddress, state }: GoneSituation, host: HostFacts): boolean {
     const addresses = [...addressesOf(host), peerAddress];
     const isMember = cluster.members.some(
-        ({ id, peerHosts }) => id === state.memberId || shareAddress(peerHosts, addresses),
+        ({ id, peerHosts }) => id === memberIdIn(state.memberId) || shareAddress(peerHosts, addresses),
     );
     const hasObject = cluster.etcdMembers.some(
         ({ memberId, peerAddress: address }) =>
-            (memberId !== undefined && memberId === state.memberId) ||
+            (memberId !== undefined && memberId === memberIdIn(state.memberId)) ||
             (address !== undefined && shareAddress([address], addresses)),
     );
     const hasNode = cluster.nodes.some(({ name, addresses: own }) => name === nodeName || shareAddress(own, addresses));

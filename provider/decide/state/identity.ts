@@ -1,6 +1,7 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
+import type { KnownNode } from "../../model/outputs";
 import { partsOf, urnOf } from "../../model/owner";
 
 export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
@@ -33,7 +34,7 @@ export function isController({ units, status, data }: HostFacts): boolean {
 /** safety.md 4: our marker, or our cluster's CA together with the machine id in state. */
 export function isOurs(
     host: HostFacts,
-    state: { readonly machineId?: string; readonly token?: string } | undefined,
+    state: KnownNode | undefined,
     cluster: ClusterPins,
 ): { readonly ours: boolean; readonly why: string } {
     if (isOtherMachine(host, state)) {
@@ -54,16 +55,12 @@ export function isOurs(
 }
 
 /** True where state knows the machine and this is another one. */
-export function isOtherMachine(host: HostFacts, state: { readonly machineId?: string } | undefined): boolean {
+export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): boolean {
     const known = state?.machineId;
     return known !== undefined && known !== "" && host.machineId !== known;
 }
 
-function isOurMarker(
-    host: HostFacts,
-    state: { readonly token?: string } | undefined,
-    { clusterId }: ClusterPins,
-): boolean {
+function isOurMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {
     const marker = markerOf(host);
     if (marker === undefined || marker.clusterId !== clusterId) return false;
     return state?.token === undefined || marker.token === state.token;

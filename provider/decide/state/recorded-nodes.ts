@@ -1,3 +1,4 @@
+import { defined } from "../../basics/defined";
 import { shareAddress } from "../../model/addresses";
 import { type Bag, bagOf } from "../../model/bag";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
@@ -76,5 +77,5 @@ function ownerOf({ annotations }: NodeObject): string | undefined {
 }
 
 function identityOf({ name, machineId, addresses, annotations }: NodeObject): Omit<DepartingNode, "owner" | "host"> {
-    return { nodeName: name, machineId, peerAddress: addresses[0], token: annotations[TOKEN_ANNOTATION] };
+    return { nodeName: name, machineId, peerAddress: addresses[0], ...defined({ token: annotations[TOKEN_ANNOTATION] }) };
 }

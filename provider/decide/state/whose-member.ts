@@ -1,5 +1,5 @@
 import { addressesOf, shareAddress } from "../../model/addresses";
-import type { Member } from "../../model/cluster";
+import { type Member, memberIdIn } from "../../model/cluster";
 import { isOtherMachine, isOurs } from "./identity";
 import { interruptedOperation, isRemoving, wasThereBefore } from "../plans/plan-common";
 import type { RemovalSituation } from "../plans/plan-types";
@@ -10,7 +10,7 @@ import type { RemovalSituation } from "../plans/plan-types";
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
-    if (member.id === situation.state?.memberId || isRemoving(record, member.id)) return true;
+    if (member.id === memberIdIn(situation.state?.memberId) || isRemoving(record, member.id)) return true;
     const isJoining = record !== undefined && record.kind !== "remove" && !wasThereBefore(record, member);
     return (isJoining && member.name === "") || isOnOurMachine(member, situation) || hasOurNode(member, situation);
 }

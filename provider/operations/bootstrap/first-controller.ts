@@ -7,19 +7,19 @@ import {
     planBootstrap,
     refuseBootstrap,
 } from "../../decide/plans/bootstrap";
-import { isRefusal, type Refusal } from "../../decide/plans/refusal";
+import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, type Ticket, ticketOn } from "../../model/bootstrap";
 import type { NodeInputs } from "../../model/inputs";
+import type { KnownNode } from "../../model/outputs";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import type { Founder } from "../../stages/service/first-controller";
-import type { Addition } from "../add-node";
-import { inputsOfDependent } from "../dependents";
-import type { Prefetch } from "../prefetch";
-import { refusedBy } from "../refused";
-import { type Node, openTarget, probeTarget } from "../session";
+import type { Prefetch } from "../create/prefetch";
+import { checkedDependents } from "../reconcile/dependents";
+import type { Node } from "../reconcile/session";
+import { machineOn, openTarget, probeTarget } from "../reconcile/target";
 import { type Joiner, openJoiners, refuseJoiners } from "./joiners";
 import { survey } from "./survey";
-import { machineFor, rollBack } from "./ticket";
+import { rollBack } from "./ticket";
 
 /** Locks live in the cluster. Until it exists, the check of the marker before each change on the host takes their place. */
 const MARKER_AS_LOCK: Founder["held"] = {
@@ -32,11 +32,7 @@ const MARKER_AS_LOCK: Founder["held"] = {
  * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.
  * Returns undefined if the node has to join an existing cluster instead.
  */
-export async function bootstrapWith(
-    ticket: Ticket,
-    node: Node,
-    prefetch: Prefetch,
-): Promise<Addition["mark"] | undefined> {
+export async function bootstrapWith(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<KnownNode | undefined> {
     if (ticket.id === NO_TICKET) return undefined;
     const { inputs, run } = node;
     const target = openTarget(node);
@@ -54,11 +50,7 @@ export async function bootstrapWith(
         await rollBack(target, inputs, host);
         return undefined;
     }
-    const dependents = run.dependents
-        .of(inputs.owner)
-        .map((dependent) => inputsOfDependent(dependent, inputs))
-        .flatMap((one) => ("skipped" in one ? [] : [one]));
-    const founder = await founderFor(target, inputs, plan, dependents);
+    const founder = await founderFor(target, inputs, plan, checkedDependents(run.dependents.of(inputs.owner), inputs));
     if (isRefusal(founder)) throw refusedBy({ ...founder, begun: true }, inputs.host);
     const confirm = async (): Promise<void> => {
         const again = await decide();
@@ -72,7 +64,6 @@ export async function bootstrapWith(
         arch: host.arch,
     };
     await bootstrapController(founder, { confirm, onStarted: () => prefetch.supplyDependents(binary) });
-    run.tokens.remember({ token: ticket.id });
     return { token: ticket.id, installedBinary: founder.progress.installedBinary };
 }
 
@@ -108,7 +99,7 @@ function founderOf(
         version,
     );
     return {
-        ...machineFor(target, inputs, host),
+        ...machineOn(target, inputs, host),
         nodeName,
         peerAddress,
         version,

@@ -19,9 +19,9 @@ import { closedAmong, type Endpoint, OPEN_PORTS, pathsToFirst } from "../../stag
 import { hasOwnSource } from "../../stages/files/stage-binary";
 import type { Machine } from "../../stages/operation";
 import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
-import { openDependent } from "../dependents";
-import { probePaths } from "../layout";
-import { logOf } from "../session";
+import { openDependent } from "../reconcile/dependents";
+import { probePaths } from "../reconcile/layout";
+import { logOf } from "../reconcile/target";
 
 const PARALLEL_HOSTS = 64;
 

@@ -7,7 +7,7 @@ import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
 import { responds, servesCluster, type Survey, type SurveyedHost } from "../../decide/plans/bootstrap";
 import { withPort } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
-import { probeTarget } from "../session";
+import { probeTarget } from "../reconcile/target";
 
 const HANDSHAKE_SECONDS = 5;
 
@@ -25,9 +25,9 @@ export async function survey(target: HostView, inputs: NodeInputs): Promise<Surv
     return { first, others, servedAt: isOpen ? await servedAddress(target, inputs) : undefined };
 }
 
-export async function probe(host: HostView, inputs: NodeInputs): Promise<SurveyedHost> {
+export async function probe(host: HostView, inputs: NodeInputs, seconds?: number): Promise<SurveyedHost> {
     try {
-        return await probeTarget(host, { inputs, state: {} });
+        return await probeTarget(host, { inputs, state: {} }, seconds);
     } catch (error) {
         if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
         return { address: host.address, unreachable: reasonOf(error) };

@@ -4,18 +4,15 @@ import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
 import { openHost } from "../../adapters/ssh/pool";
 import { requireEngine } from "../../basics/engine";
-import { inputsOnHost } from "../../decide/host/layout";
 import { declaredCluster, holdsK0s, planBootstrap, responds } from "../../decide/plans/bootstrap";
-import { isRefusal } from "../../decide/plans/refusal";
+import { isRefusal, refusedBy } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, ticketOn } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { type Machine, newProgress } from "../../stages/operation";
 import { cleanFolders, forgetMachine, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
 import { keyToKnow } from "../found";
-import { refusedBy } from "../refused";
-import { glanceSeconds, logOf, openTarget, probeTarget } from "../session";
+import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reconcile/target";
 import { probe, survey } from "./survey";
 
 export interface IssuedTicket {
@@ -39,7 +36,7 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
     await requireEngine("issuing the bootstrap ticket");
     for (const { host, connection } of inputs.cluster.controllers) {
         const stale = plan.staleTickets.find(({ address }) => address === host);
-        if (stale !== undefined) await forgetMachine(machineFor(openHost(host, connection), inputs, stale));
+        if (stale !== undefined) await forgetMachine(machineOn(openHost(host, connection), inputs, stale));
     }
     const { host, nodeName } = plan;
     const id = randomUUID();
@@ -64,13 +61,13 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
 export async function revokeTicket(inputs: NodeInputs, { id, hostKey }: IssuedTicket): Promise<void> {
     if (id === NO_TICKET) return;
     const target = openTarget({ inputs, state: { hostKey } });
-    const host = await probe(target, { ...inputs, timeouts: { ...inputs.timeouts, connect: glanceSeconds(inputs) } });
+    const host = await probe(target, inputs, briefSeconds(inputs));
     if (responds(host) && ticketOn(host)?.token === id) await rollBack(target, inputs, host);
 }
 
 /** Undoes an unfinished bootstrap, unless etcd has a database by now. */
 export async function rollBack(target: HostView, inputs: NodeInputs, host: HostFacts): Promise<void> {
-    const machine = machineFor(target, inputs, host);
+    const machine = machineOn(target, inputs, host);
     if (ticketOn(host)?.operation === undefined && !holdsK0s(host)) return forgetMachine(machine);
     if (!host.data.etcdDatabase) await stopService(machine);
     // etcd may have started between the probe and the stop.
@@ -84,15 +81,4 @@ export async function rollBack(target: HostView, inputs: NodeInputs, host: HostF
     }
     await resetHost(machine);
     await cleanFolders(machine);
-}
-
-export function machineFor(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): Machine {
-    return {
-        kind: "controller",
-        inputs: inputsOnHost(inputs, hostFacts),
-        log: logOf(inputs),
-        progress: newProgress(),
-        target: target.onMachine(machineOf(hostFacts)),
-        hostFacts,
-    };
 }

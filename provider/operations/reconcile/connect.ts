@@ -3,9 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
 import { untilEnded } from "../../run/in-flight";
-import { decideAlone } from "../lone-controller";
-import type { End } from "../retry-policy";
-import { candidatesFor, logOf, type Node, openSession, type Purpose, type Session } from "../session";
+import { startAlone } from "./lone-controller";
+import type { End } from "./retry-policy";
+import { candidatesFor, type Node, openSession, type Purpose, type Session } from "./session";
+import { logOf } from "./target";
 import type { Abandon } from "./task";
 
 /** Milliseconds between attempts to connect to a controller that is joining. */
@@ -20,7 +21,7 @@ export async function connect<T>(
 ): Promise<Session | End<T>> {
     const { inputs, state, run } = node;
     try {
-        return await openSession(node, ownAddresses, purpose, { isAhead: purpose === "read" });
+        return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof InputError) throw error;
         // While a cluster grows from one controller, the only other one is not a voter yet.
@@ -41,10 +42,9 @@ export async function connect<T>(
             node.usesCurrentLogin = true;
             return { again: "stored-login", error };
         }
-        if (!(error instanceof LoneControllerError) || purpose === "read" || state.token === undefined) throw error;
-        const plan = await decideAlone(node, { ...state, token: state.token }, error);
-        if (plan.kind === "start") return { again: "started-alone", error, first: plan.run };
-        if (plan.kind === "refuse" || abandon === undefined) throw plan.error;
-        return { done: await abandon(plan.error) };
+        const { token } = state;
+        if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
+            throw error;
+        return startAlone(node, { ...state, token }, error, abandon);
     }
 }

@@ -1,47 +1,47 @@
 /** The loop that every operation runs: connect, gather facts, plan, lock, gather and plan again, apply. */
 import { requireEngine } from "../../basics/engine";
+import type { Log } from "../../basics/log";
 import type { LeaveAlone } from "../../decide/plans/plan";
-import { isRefusal, type Refusal } from "../../decide/plans/refusal";
+import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
 import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
-import { quietSince, untilEnded } from "../../run/in-flight";
-import { isLastController } from "../decide";
-import { look, type OwnHelper, type Situation } from "../look";
-import { refusedBy } from "../refused";
-import { deadNodeOf, removalOfDead } from "../remove-dead";
-import { type End, Retries, retryAfter } from "../retry-policy";
-import { type DeadNode, logOf, type Node, type Purpose, type Session } from "../session";
-import { type Decided, settled } from "../settled";
-import {
-    interruptedBefore,
-    isChanging,
-    leftToLock,
-    type LockedSession,
-    nodeAndMachine,
-    underLock,
-} from "../under-lock";
+import { isOtherMachine } from "../../decide/state/identity";
+import type { Facts, Plan } from "../../decide/tasks/facts";
+import { isLastController } from "../../decide/tasks/remove";
+import { NO_LOCK } from "../../lock/no-lock";
+import { type Action, quietSince, untilEnded } from "../../run/in-flight";
 import { connect } from "./connect";
-import type { Abandon, Plan, Planner, Seen, Task } from "./task";
-
-type Round<T> = (session: Session) => Promise<End<T>>;
+import { gatherFacts, type LockFacts } from "./facts";
+import { isChanging, leftToLock, recordInLock, underLock } from "./locks";
+import { deadNodeOf, removalOfDead } from "./remove-dead";
+import { type End, Retries, retryAfter } from "./retry-policy";
+import type { DeadNode, Node, Purpose, Session } from "./session";
+import { type Outlasted, type Settled, settled } from "./settled";
+import { logOf } from "./target";
+import type { Abandon, Round, Task } from "./task";
 
 /** Changes a node. */
 export function reconcile<P extends Plan, T>(node: Node, task: Task<P, T>): Promise<T> {
-    return repeat(node, "change", (session) => changeRound(node, task, session), task.abandon);
+    return repeat(node, "change", (session) => changeRound(session, task), task.abandon);
 }
 
 /** Inspects a node and changes nothing. */
-export function observe<T>(node: Node, round: Round<T>): Promise<T> {
-    return repeat(node, "read", round);
+export function observe<T>(node: Node, inspect: (session: Session) => Promise<T>): Promise<T> {
+    return repeat(node, "read", async (session) => ({ done: await inspect(session) }));
 }
 
 /** Runs rounds until one is done or refused. No lock or connection is held between rounds. */
-export async function repeat<T>(node: Node, purpose: Purpose, round: Round<T>, abandon?: Abandon<T>): Promise<T> {
+export async function repeat<T>(
+    node: Node,
+    purpose: Purpose,
+    round: (session: Session) => Promise<End<T>>,
+    abandon?: Abandon<T>,
+): Promise<T> {
     const retries = new Retries(purpose, logOf(node.inputs));
     for (;;) {
         await requireEngine("looking for the cluster");
         const session = await connect(node, purpose, retries.ownAddresses, abandon);
-        const end = "cluster" in session ? await runRound(node, session, round) : session;
+        const end = "cluster" in session ? await runRound(session, round) : session;
         if ("done" in end) return end.done;
         if ("refused" in end)
             throw refusedBy(
@@ -53,7 +53,8 @@ export async function repeat<T>(node: Node, purpose: Purpose, round: Round<T>, a
     }
 }
 
-async function runRound<T>(node: Node, session: Session, round: Round<T>): Promise<End<T>> {
+async function runRound<T>(session: Session, round: (session: Session) => Promise<End<T>>): Promise<End<T>> {
+    const { node } = session;
     try {
         return await round(session);
     } catch (error) {
@@ -65,46 +66,42 @@ async function runRound<T>(node: Node, session: Session, round: Round<T>): Promi
     }
 }
 
-async function changeRound<P extends Plan, T>(node: Node, task: Task<P, T>, session: Session): Promise<End<T>> {
-    const { cluster, log, run } = session;
+async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<End<T>> {
+    const { node, run, log, cluster } = session;
     const helper = { host: cluster.helper.address, clusterId: cluster.helperFacts.clusterId };
-    const mayJoin = task.action === "add" || task.action === "update";
     // A worker may depend on its helper afterwards, so it avoids one that is leaving, and other removals wait for it.
-    if (mayJoin && node.inputs.role === "worker") {
+    if (mayJoin(task) && node.inputs.role === "worker") {
         if (run.inFlight.isLeaving(helper.host))
             return { again: "helper-removed", first: () => run.inFlight.untilLeft(helper.host, log) };
         node.helper = helper;
     }
     const ahead = (): string[] => run.inFlight.ahead(node, task.action, isLastController(session));
     const isQuiet = quietSince(ahead);
-    const record = await interruptedBefore(session, node.state.nodeName);
+    const record = await recordInLock(session);
     const wasChanging = await isChanging(session);
 
-    const first = await gatherAndPlan(session, task, { record, held: undefined });
-    if ("again" in first) return first;
-    const { plan, situation } = first;
-    if (mayJoin && avoidNewerHelper(node, situation)) return { again: "helper-newer" };
-    if (isLeaveAlone(plan)) return leaveAlone(plan, session);
+    const first = await gatherAndPlan(session, task, { record });
+    const { facts, plan } = first;
+    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
+    if (isLeaveAlone(plan)) return leaveAlone(plan, log);
     if (!isQuiet() && (!isRefusal(plan) || plan.passesWithOthers === true))
         return { again: "others-first", first: () => untilEnded(ahead, log) };
-    if (!isRefusal(plan)) await task.prepare?.(session, { situation, plan });
+    if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
     else if (!(await leftToLock(session, plan, wasChanging))) return { refused: plan };
 
-    const scope = task.lockScope?.(situation, session) ?? nodeAndMachine(situation, node.state);
-    return underLock(session, scope, async (held): Promise<End<T>> => {
-        const second = await gatherAndPlan(session, task, { record: held.found, held }, first.outlasted);
-        if ("again" in second) return second;
-        if (mayJoin && avoidNewerHelper(node, second.situation)) return { again: "helper-newer" };
-        if (isLeaveAlone(second.plan)) return leaveAlone(second.plan, session);
-        if (isRefusal(second.plan)) {
-            if (second.plan.passesWithOthers !== true || isQuiet()) return { refused: second.plan };
-            return { again: "others-changed", error: refusedBy(second.plan, node.inputs.host) };
+    const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
+    return underLock(session, facts.nodeName, locksMachine ? facts.host?.machineId : undefined, async (held) => {
+        const { facts, plan } = await gatherAndPlan(session, task, { held }, first.outlasted);
+        if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
+        if (isLeaveAlone(plan)) return leaveAlone<T>(plan, log);
+        if (isRefusal(plan)) {
+            if (plan.passesWithOthers !== true || isQuiet()) return { refused: plan };
+            return { again: "others-changed", error: refusedBy(plan, node.inputs.host) };
         }
-        const decided = { situation: second.situation, plan: second.plan };
-        const { removeFirst: dead = [] } = decided.plan;
-        if (dead.length === 0) return { done: await task.apply(decided, { session, held }) };
-        await task.beforeRemovingDead?.(decided, { session, held });
-        return { removeFirst: dead.map((one) => deadNodeOf(session, decided.situation, one)) };
+        const { removeFirst: dead = [] } = plan;
+        if (dead.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
+        await task.beforeRemovingDead?.({ session, facts, plan, held });
+        return { removeFirst: dead.map((identity) => deadNodeOf(run, facts, identity)) };
     });
 }
 
@@ -114,44 +111,37 @@ async function removeFirst(node: Node, dead: DeadNode): Promise<void> {
     logOf(node.inputs).line(`${host} appears to be dead and must leave first`, "quiet");
     await node.run.inFlight.track(dead, "remove", () => reconcile(dead, removalOfDead(dead)));
     node.run.permissions.grant(dead.state.clusterId ?? "", dead.state.peerAddress ?? host);
-    node.removedFirst = [...(node.removedFirst ?? []), host];
+    node.removedFirst.push(host);
 }
 
-async function gatherAndPlan<P extends Plan>(
+async function gatherAndPlan<P extends Plan, T>(
     session: Session,
-    planner: Planner<P>,
-    { record, held }: Omit<Seen, "situation">,
-    outlasted?: Decided<P>["outlasted"],
-): Promise<Decided<P> | OwnHelper> {
-    const decided = await settled(
-        session,
-        () => look(session, planner.remembered, held?.lease),
-        (situation) => planner.plan(session, { situation, record, held }),
-        outlasted,
-    );
-    if (!("again" in decided)) planner.onPlanned?.(decided);
-    return decided;
+    task: Task<P, T>,
+    lock: LockFacts,
+    outlasted?: Outlasted,
+): Promise<Settled<P | Refusal | LeaveAlone>> {
+    const gather = (): Promise<Facts> => gatherFacts(session, task.action, lock);
+    const planned = await settled<P | Refusal | LeaveAlone>(session, gather, task.plan, outlasted);
+    task.onPlanned?.(planned.facts, planned.plan);
+    return planned;
 }
 
 /** Plans again in the middle of `apply`. The node has been changed by then, so any obstacle fails the operation. */
-export async function replan<P extends Plan>(
-    planner: Planner<P | Refusal>,
-    { session, held }: LockedSession,
-): Promise<Decided<P>> {
-    const decided = await gatherAndPlan(session, planner, { record: held.found, held });
-    if ("again" in decided) throw decided.error;
-    const { plan, situation } = decided;
-    if (isRefusal(plan)) throw refusedBy({ ...plan, begun: true }, session.inputs.host);
-    return { situation, plan };
+export async function replan<P extends Plan, T>(task: Task<P, T>, round: Round): Promise<Round<P>> {
+    const { facts, plan } = await gatherAndPlan(round.session, task, { held: round.held });
+    if (isRefusal(plan)) throw refusedBy({ ...plan, begun: true }, facts.inputs.host);
+    return { ...round, facts, plan: plan as P };
+}
+
+function mayJoin({ action }: { readonly action: Action }): boolean {
+    return action === "add" || action === "update";
 }
 
 /** Returns true once for each helper that is too new for this join, or that was upgraded after the session had opened. */
-function avoidNewerHelper(node: Node, { cluster }: Situation): boolean {
-    const { address } = cluster.helper;
-    const { avoidedHelpers = [] } = node;
-    const isUnfit = needsOlderHelper(node.inputs, cluster) || hasHelperBeenUpgraded(cluster);
-    if (!isUnfit || avoidedHelpers.includes(address)) return false;
-    node.avoidedHelpers = [...avoidedHelpers, address];
+function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts): boolean {
+    const isUnfit = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
+    if (!isUnfit || avoidedHelpers.includes(cluster.helper.address)) return false;
+    avoidedHelpers.push(cluster.helper.address);
     return true;
 }
 
@@ -159,7 +149,7 @@ function isLeaveAlone(plan: Plan): plan is LeaveAlone {
     return plan.kind === "leave-alone";
 }
 
-function leaveAlone<T>({ why }: LeaveAlone, { log }: Session): End<T> {
+function leaveAlone<T>({ why }: LeaveAlone, log: Log): End<T> {
     log.line(why, "quiet");
     return { done: undefined as T };
 }

@@ -1,50 +1,36 @@
 import type { MkeError } from "../../basics/errors";
 import type { LeaveAlone } from "../../decide/plans/plan";
 import type { Refusal } from "../../decide/plans/refusal";
+import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
-import type { OperationRecord } from "../../model/host";
-import type { DepartingNode } from "../../model/intent";
 import type { Action } from "../../run/in-flight";
-import type { Remembered, Situation } from "../look";
-import type { Session } from "../session";
-import type { Decided, Passing } from "../settled";
-import type { LockedSession, LockScope } from "../under-lock";
+import type { Session } from "./session";
 
-/** The facts that a plan is derived from. */
-export interface Seen {
-    readonly situation: Situation;
-    /** What an interrupted operation left in the lock. */
-    readonly record: OperationRecord | undefined;
-    /** Undefined before the lock is taken. */
-    readonly held: HeldLock | undefined;
-}
-
-export interface Plan extends Passing {
-    readonly kind: string;
-    /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
-    readonly removeFirst?: readonly DepartingNode[];
+/** A plan, with what it was derived from. */
+export interface Round<P = unknown> {
+    readonly session: Session;
+    readonly facts: Facts;
+    readonly plan: P;
+    /** `NO_LOCK` before the lock is taken. */
+    readonly held: HeldLock;
 }
 
 /** Runs instead of the task if the only controller cannot start and the program allows giving the cluster up. */
 export type Abandon<T> = (refusal: MkeError) => T | Promise<T>;
 
-export interface Planner<P> {
-    readonly remembered: Remembered;
-    /** Has no side effects. It is called before and under the lock, and only the second plan is applied (safety.md 7). */
-    readonly plan: (session: Session, seen: Seen) => P;
-    /** Shares what a plan has found with the run's other operations. */
-    readonly onPlanned?: (decided: Decided<Plan>) => void;
-}
-
 /** What one kind of operation contributes to the reconcile loop. A task without a result may plan to leave the node alone. */
-export interface Task<P extends Plan, T> extends Planner<P | Refusal | (undefined extends T ? LeaveAlone : never)> {
+export interface Task<P extends Plan, T> {
     readonly action: Action;
+    /** Has no side effects. It is called before and under the lock, and only the second plan is applied (safety.md 7). */
+    readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? LeaveAlone : never);
+    /** Shares what a plan has found with the run's other operations. */
+    readonly onPlanned?: (facts: Facts, plan: P | Refusal | LeaveAlone) => void;
     /** Slow preparation before the lock. It must not change the node or the cluster. */
-    readonly prepare?: (session: Session, decided: Decided<P>) => Promise<void>;
-    /** Default: the node and its machine. */
-    readonly lockScope?: (situation: Situation, session: Session) => LockScope;
+    readonly prepare?: (round: Round<P>) => Promise<void>;
+    /** Whether the lock covers the host's machine besides the node. Default: unless the state records another machine. */
+    readonly locksMachine?: (facts: Facts) => boolean;
     /** Checks under the lock that must pass before dead nodes are removed for this task. */
-    readonly beforeRemovingDead?: (decided: Decided<P>, locked: LockedSession) => Promise<void>;
-    readonly apply: (decided: Decided<P>, locked: LockedSession) => Promise<T>;
+    readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;
+    readonly apply: (round: Round<P>) => Promise<T>;
     readonly abandon?: Abandon<T> | undefined;
 }

@@ -1,8 +1,9 @@
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { livenessOf, type NodeIdentity, tracesOf } from "../../decide/state/dead";
+import { livenessOf, tracesOf } from "../../decide/state/dead";
 import type { ClusterFacts } from "../../model/cluster";
+import type { KnownNode } from "../../model/outputs";
 import type { Operation } from "../operation";
 
 /** Milliseconds; outlasts one retransmitted SYN between etcd peers. */
@@ -11,7 +12,7 @@ const PEER_TIMEOUT = 1500;
 /** Fails unless the node has no heartbeat and a surviving controller cannot connect to its etcd peer port (safety.md 25). */
 export async function proveDead(
     { cluster: { helper }, inputs }: Pick<Operation, "cluster" | "inputs">,
-    identity: NodeIdentity,
+    identity: KnownNode,
     facts: ClusterFacts,
 ): Promise<void> {
     requireDead({ inputs }, identity, facts);
@@ -23,7 +24,7 @@ export async function proveDead(
 }
 
 /** The part of the proof that needs no waiting: it is repeated immediately before the member is removed. */
-export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: NodeIdentity, facts: ClusterFacts): void {
+export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: KnownNode, facts: ClusterFacts): void {
     const { life, why } = livenessOf(identity, facts);
     if (life !== "dead") throw notDead(inputs.host, why);
 }

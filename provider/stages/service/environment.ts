@@ -1,7 +1,8 @@
 import { posix } from "node:path";
-import { ENVIRONMENT_PATH, environmentText, referenceAfter, referencePath } from "../../adapters/k0s/environment";
+import { ENVIRONMENT_PATH, referenceAfter, referencePath } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { environmentText } from "../../model/environment";
 import type { NodeInputs } from "../../model/inputs";
 import type { Installation, Machine } from "../operation";
 import { notePut } from "../record-operation";

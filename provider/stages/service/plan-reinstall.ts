@@ -1,16 +1,16 @@
 import { configAfter, keptByCluster } from "../../adapters/k0s/config";
-import { environmentHash } from "../../adapters/k0s/environment";
 import { withoutValues } from "../../adapters/k0s/given-values";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { argumentsIn, type Init, unitPath, withArguments } from "../../adapters/k0s/unit-file";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { markerOf } from "../../decide/state/identity";
 import { changeFlags, type DecideHosts } from "../../decide/mke/mke-hosts";
+import { settingsOf } from "../../decide/tasks/changes";
+import { environmentHash } from "../../model/environment";
 import type { Topic } from "../../model/topics";
 import { unchangeableFlags, unitAfter } from "../../decide/host/unit-flags";
 import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
 import { CommandError, type ErrorDetails, RefusedError } from "../../basics/errors";
 import type { KnownSettings, NodeSettings } from "../../model/host";
 import { flagValue, normalFlags, sameFlags } from "../../model/flags";
@@ -47,10 +47,6 @@ export interface ReinstallPlan {
     readonly settings: readonly NodeSettings[];
     /** For people. */
     readonly notes: readonly string[];
-}
-
-export function settingsOf({ installFlags, taints, k0sConfig, environment }: NodeInputs): NodeSettings {
-    return { installFlags, taints, ...defined({ k0sConfig, environment: environmentHash(environment) }) };
 }
 
 /**

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "mocha";
 import { valuesToEmpty } from "../../../provider/adapters/host/values";
-import { environmentHash } from "../../../provider/adapters/k0s/environment";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
+import { environmentHash } from "../../../provider/model/environment";
 import { marker } from "../../decide/build";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 

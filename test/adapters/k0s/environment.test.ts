@@ -4,13 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import {
-    ENVIRONMENT_PATH,
-    environmentHash,
-    environmentText,
-    referenceAfter,
-    referencePath,
-} from "../../../provider/adapters/k0s/environment";
+import { ENVIRONMENT_PATH, referenceAfter, referencePath } from "../../../provider/adapters/k0s/environment";
+import { environmentHash, environmentText } from "../../../provider/model/environment";
 
 describe("the file with the variables of a service", () => {
     it("is read by a shell as the program says, whatever is in a value", () => {

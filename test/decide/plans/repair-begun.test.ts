@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { repairFor, type RepairSituation } from "../../../provider/decide/plans/repair";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
-import { blankHost, etcdMember, marker, member, memberId, record, stopped, TOKEN } from "../build";
+import { blankHost, etcdMember, marker, member, record, stopped, TOKEN } from "../build";
 import { annotated, c3, others, situation } from "../repair-situation";
 
 /** Its kubelet has ended long ago. */
@@ -15,7 +15,7 @@ const askedToLeave = { etcdMembers: [etcdMember("c1"), etcdMember("c2"), etcdMem
 describe("repair of a machine that was replaced", () => {
     const replaced = (host: HostFacts, change: Partial<ClusterFacts> = {}): RepairSituation => ({
         ...situation("c3", { ...host, machineId: "machine-new" }, change),
-        state: { token: TOKEN, machineId: "machine-c3", memberId: memberId("c3") },
+        state: { token: TOKEN, machineId: "machine-c3", memberId: "f03" },
     });
 
     it("is a rebuild where the new one is blank and the old one can be removed", () => {

@@ -13,7 +13,6 @@ import {
     etcdMember,
     marker,
     member,
-    memberId,
     NO_DATA,
     node,
     NOW,
@@ -335,8 +334,8 @@ describe("repair", () => {
 
     it("starts no controller whose member in etcd is another one than in state", () => {
         const stoppedC3 = situation("c3", stopped(c3), {});
-        const known = { ...stoppedC3, state: { ...stoppedC3.state, memberId: memberId("c3") } };
+        const known = { ...stoppedC3, state: { ...stoppedC3.state, memberId: "f03" } };
         assert.equal(repairFor(known).action, "start");
-        assert.equal(repairFor({ ...known, state: { ...known.state, memberId: 0xbadn } }).action, "fail");
+        assert.equal(repairFor({ ...known, state: { ...known.state, memberId: "bad" } }).action, "fail");
     });
 });

@@ -16,7 +16,7 @@ const situation = (change: Partial<GoneSituation> = {}): GoneSituation => ({
     cluster: without(),
     nodeName: "c3",
     peerAddress: address("c3"),
-    state: { memberId: memberId("c3") },
+    state: { memberId: "f03" },
     ...change,
 });
 

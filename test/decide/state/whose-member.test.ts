@@ -51,7 +51,7 @@ describe("the member at the node's address", () => {
         ],
         [
             "has an ID that is not the one in state",
-            { host: undefined, state: { ...halfMade, memberId: 7n }, cluster: cluster() },
+            { host: undefined, state: { ...halfMade, memberId: "7" }, cluster: cluster() },
         ],
         [
             "has started since a join of ours, which knows no ID",
@@ -74,7 +74,7 @@ describe("the member at the node's address", () => {
     });
 
     const ours: readonly (readonly [which: string, change: Partial<RemovalSituation>])[] = [
-        ["its ID is in state", { host: undefined, state: { ...halfMade, memberId: memberId("c3") }, cluster: facts() }],
+        ["its ID is in state", { host: undefined, state: { ...halfMade, memberId: "f03" }, cluster: facts() }],
         [
             "our removal's record names its ID",
             { host: undefined, cluster: facts(), record: record("remove", { removing: "f03" }) },

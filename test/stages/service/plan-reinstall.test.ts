@@ -1,17 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
-import { environmentHash } from "../../../provider/adapters/k0s/environment";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError } from "../../../provider/basics/errors";
+import { settingsOf } from "../../../provider/decide/tasks/changes";
+import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
-import {
-    planReinstall,
-    type ReinstallPlan,
-    settingsOf,
-    tryReinstall,
-} from "../../../provider/stages/service/plan-reinstall";
+import { planReinstall, type ReinstallPlan, tryReinstall } from "../../../provider/stages/service/plan-reinstall";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";

@@ -69,8 +69,8 @@ export const PLANTED: readonly Planted[] = [
         edits: [
             {
                 file: "operations/reconcile/loop",
-                from: /const second = await gatherAndPlan\(.*\);/,
-                to: "const second = first;",
+                from: /await gatherAndPlan\(.*first\.outlasted\);/,
+                to: "first;",
             },
             does("stages/checks/baseline", "proveRemovable", "return;"),
             ANY_HEALTH,
@@ -117,17 +117,17 @@ export const PLANTED: readonly Planted[] = [
             { file: "decide/plans/plan-add", from: "return isOwn || !holdsK0s(host)", to: "return true" },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
-                file: "operations/under-lock",
+                file: "operations/reconcile/locks",
                 from: /if \(nodeName === undefined.*\)/,
                 to: 'nodeName ??= inputs.owner.split("/").at(-1);\n    if (false)',
             },
-            { file: "operations/add-node", from: "held === undefined ? knowledge", to: "false ? knowledge" },
+            { file: "operations/reconcile/facts", from: 'action === "add" ? undefined : record', to: "record" },
         ],
         in: { ...WITH_WORKERS, change: "add", faults: /half made/, moments: /installed/, kills: true },
     },
     {
         what: "machines that are not ours are changed too",
-        edits: [{ file: "operations/take-out", from: "plan.touchesHost ?", to: "true ?" }],
+        edits: [{ file: "operations/reconcile/remove-node", from: "plan.touchesHost ?", to: "true ?" }],
         in: { ...SMALL, change: "remove", faults: /somebody's node/, kills: false },
     },
     {
@@ -270,12 +270,12 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a host is reset before its successor's preflight",
-        edits: [does("operations/check-successor", "checkSuccessor", "return;")],
+        edits: [does("operations/delete/check-successor", "checkSuccessor", "return;")],
         in: { ...WITH_WORKERS, slips: /pool: .* preflight fails/ },
     },
     {
         what: "delete-first replacements do not take turns",
-        edits: [does("operations/delete-first", "limitFor", "return undefined;")],
+        edits: [does("operations/delete/delete-first", "limitFor", "return undefined;")],
         in: { ...WITH_WORKERS, slips: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
     },
 ];

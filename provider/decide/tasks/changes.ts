@@ -1,0 +1,97 @@
+import { isDeepStrictEqual } from "node:util";
+import { defined } from "../../basics/defined";
+import { environmentHash } from "../../model/environment";
+import type { HostFacts, KnownSettings, NodeSettings, OperationRecord } from "../../model/host";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import { differingFiles } from "../host/file-drift";
+import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../host/flag-drift";
+import { unitAfter } from "../host/unit-flags";
+import { markerOf } from "../state/identity";
+
+/** How the node differs from the program, besides what the repair table covers. */
+export interface Changes {
+    /** The inputs of the last successful run. */
+    readonly previous: NodeInputs;
+    readonly files: boolean;
+    /** What k0s was given, if it needs other settings now. Applying them usually restarts k0s. */
+    readonly settings: KnownSettings | undefined;
+    /** `restartTriggers` asks for a restart, whether or not the settings need one. */
+    readonly restart: boolean;
+    readonly labels: boolean;
+    readonly taints: boolean;
+}
+
+/** How the program differs from the inputs of the node's last successful run. */
+export interface Edit {
+    readonly previous: NodeInputs;
+    /** Names of the inputs that differ. */
+    readonly changed: readonly string[];
+    readonly requestsRestart: boolean;
+}
+
+const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
+
+/** Compares the inputs with the state and the host. Without `edit`, the inputs count as unchanged. */
+export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Changes {
+    const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
+    const hasNode = inputs.role !== "controller";
+    const left = markerOf(host)?.operation;
+    return {
+        previous,
+        // An adopted node gets the program's files only once they change.
+        files: changed.includes("files") || differingFiles(markerOf(host), host.files, inputs.files).length > 0,
+        settings: settingsToReplace(inputs, host, edit && settingsBefore(edit)),
+        restart: requestsRestart || isPlainRestart(left),
+        labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
+        taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
+    };
+}
+
+function isPlainRestart(record: OperationRecord | undefined): boolean {
+    return record?.kind === "reinstall" && record.settings?.length === 0;
+}
+
+/** Whether the changes restart k0s, as far as the probe shows. Only the files on the host can prove that they do not. */
+export function expectsRestart(inputs: NodeInputs, host: HostFacts, { settings, restart }: Changes): boolean {
+    if (restart || settings === undefined) return restart;
+    const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
+    const wanted = settingsOf(inputs);
+    return (
+        markerOf(host)?.operation?.restart === true ||
+        unitAfter(args, [settings], wanted).needsRestart ||
+        (wanted.environment !== settings.environment && wanted.environment !== host.environment) ||
+        !isDeepStrictEqual(wanted.k0sConfig, settings.k0sConfig)
+    );
+}
+
+/** Defined if the program changed a k0s setting, a flag was removed from the service, or such a change was interrupted. */
+function settingsToReplace(
+    inputs: NodeInputs,
+    host: HostFacts,
+    before: KnownSettings | undefined,
+): KnownSettings | undefined {
+    const marker = markerOf(host);
+    const args = host.units[kindOf(inputs.role)]?.args;
+    const left =
+        marker?.operation?.kind === "reinstall" && !isPlainRestart(marker.operation) ? marker.operation : undefined;
+    // After an interrupted change, only the service shows that a flag is still missing.
+    const missing = (left === undefined ? lostFlags : missingFlags)(marker, args, inputs.installFlags);
+    const isBare = missesEnvironment(marker, host.environment, inputs.environment);
+    if (before === undefined && left === undefined && missing.length === 0 && !isBare) return undefined;
+    const given = [inputs, ...(left?.settings ?? [])].map(({ installFlags }) => installFlags);
+    const { environment, ...others } = withoutMissing(before ?? knownSettings(inputs), given, missing);
+    return { ...others, ...(!isBare && defined({ environment })) };
+}
+
+/** The settings that k0s was given, if the program has changed them. */
+export function settingsBefore({ previous, changed }: Edit): KnownSettings | undefined {
+    return changed.some((input) => K0S_SETTINGS.includes(input)) ? knownSettings(previous) : undefined;
+}
+
+function knownSettings(inputs: NodeInputs): KnownSettings {
+    return { ...settingsOf(inputs), variables: inputs.environment };
+}
+
+export function settingsOf({ installFlags, taints, k0sConfig, environment }: NodeInputs): NodeSettings {
+    return { installFlags, taints, ...defined({ k0sConfig, environment: environmentHash(environment) }) };
+}

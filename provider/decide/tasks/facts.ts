@@ -1,0 +1,121 @@
+import { firstLine } from "../../basics/text";
+import type { ClusterFacts } from "../../model/cluster";
+import type { HostFacts, OperationRecord } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { DepartingNode } from "../../model/intent";
+import type { Departures } from "../../model/manifest";
+import type { KnownNode } from "../../model/outputs";
+import { checkGuards } from "../plans/guards";
+import type { RemovalSituation, SilentEtcd, TargetEtcd } from "../plans/plan";
+import { hasBegunBefore } from "../plans/plan-common";
+import {
+    blockingPredecessors,
+    removableOf,
+    type Succession,
+    withoutNodes,
+    withPredecessorAdvice,
+} from "../plans/predecessors";
+import { isRefusal, type Refusal } from "../plans/refusal";
+import type { RepairSituation } from "../plans/repair-plan";
+import type { ApiAccess } from "../plans/stranded";
+
+/** The host and the cluster, as one round of probes found them. */
+export interface Situation {
+    /** Undefined if the host is unreachable. */
+    readonly host: HostFacts | undefined;
+    /** Why the host is unreachable. */
+    readonly unreachable?: string;
+    /** The host shows another SSH host key than expected, so it may be another machine (safety.md 4). */
+    readonly otherHostKey?: boolean;
+    /** An SSH server responded and rejected the login. */
+    readonly loginRejected?: boolean;
+    readonly cluster: ClusterFacts;
+    readonly nodeName: string;
+    readonly peerAddress: string;
+    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
+}
+
+/** Everything that a plan is derived from. */
+export interface Facts extends Situation {
+    /** With the k0s that a join would install. They differ from `requested` while an upgrade is pending. */
+    readonly inputs: NodeInputs;
+    readonly requested: NodeInputs;
+    readonly state: KnownNode;
+    /** The resource is not in the state yet. */
+    readonly isNew?: true | undefined;
+    /** The host is the only controller, and therefore its own helper. */
+    readonly isAlone: boolean;
+    readonly api: Pick<RepairSituation, "apiAccess"> & ApiAccess;
+    /** What an interrupted operation left in the lock about this node, and about any node. */
+    readonly record: OperationRecord | undefined;
+    readonly records: readonly OperationRecord[];
+    readonly run: RunFacts;
+}
+
+/** What the other operations of this process have done so far. */
+export interface RunFacts {
+    readonly hasRemovedPredecessor: boolean;
+    /** The address of another machine that is joining with the host's machine ID. */
+    readonly clone: string | undefined;
+    readonly tokens: ReadonlySet<string>;
+    readonly departures: Departures;
+    /** Names of the Nodes that are being upgraded. */
+    readonly upgrading: readonly string[];
+    /** Names of the workers that the engine deletes once their successors have joined. */
+    readonly replacedWorkers: readonly string[];
+    /** Hosts of the dead nodes whose removal this operation has attempted. */
+    readonly removedFirst: readonly string[];
+}
+
+export interface Plan {
+    readonly kind: string;
+    /** The facts may be transient, so the plan counts only once they have lasted for `lookAgainFor` seconds (default 30). */
+    readonly lookAgain: boolean;
+    readonly lookAgainFor?: number | undefined;
+    /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
+    readonly removeFirst?: readonly DepartingNode[];
+}
+
+/** Every plan passes the guards first. A refusal also notes whether the node had been changed before. */
+export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
+    const plan = checkGuards(facts) ?? decide(facts);
+    return isRefusal(plan) && hasBegun(facts) ? { ...plan, begun: true } : plan;
+}
+
+/** True if this run has removed the node's predecessor, or an earlier run left an operation on the node unfinished. */
+export function hasBegun(facts: Facts): boolean {
+    return facts.run.hasRemovedPredecessor || hasBegunBefore(facts);
+}
+
+/** The facts in the form that the node matrix takes. */
+export function forMatrix({ inputs, api, run, otherHostKey, unreachable = "", ...facts }: Facts): RemovalSituation {
+    const { minControllers, maxControllers } = inputs.cluster;
+    return {
+        ...facts,
+        ...api,
+        role: inputs.role,
+        inputs: { ...inputs, minControllers, maxControllers },
+        tokensOfThisProcess: [...run.tokens],
+        ...(otherHostKey === true && { otherHostKey: firstLine(unreachable) }),
+    };
+}
+
+/** Plans as if the removable dead nodes were gone. If `isBlocked` holds for that plan, it lists them in `removeFirst`. */
+export function withoutDead<P extends Plan>(
+    facts: Facts,
+    succession: Succession,
+    decide: (facts: Facts) => P | Refusal,
+    isBlocked: (plan: P) => boolean,
+): (P & Plan) | Refusal {
+    const tried = facts.run.removedFirst;
+    const blocking = blockingPredecessors(succession, facts.nodeName, facts.cluster);
+    const removeFirst = removableOf(blocking, tried);
+    const cluster = withoutNodes(facts.cluster, removeFirst);
+    const plan = decide({ ...facts, cluster });
+    if (isRefusal(plan)) {
+        const isAboutDead = plan.stands !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
+        return isAboutDead ? withPredecessorAdvice(plan, succession, { cluster, blocking, tried }) : plan;
+    }
+    if (removeFirst.length === 0) return plan;
+    return isBlocked(plan) ? { ...plan, removeFirst } : decide(facts);
+}

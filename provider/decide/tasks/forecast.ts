@@ -1,0 +1,90 @@
+import { kindOf } from "../../model/inputs";
+import { type Checked, refuseToBeginAdd, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
+import { isRefusal, type Refusal } from "../plans/refusal";
+import type { Repair } from "../plans/repair-plan";
+import { asAdopted } from "../state/as-adopted";
+import { markerOf, whichCluster } from "../state/identity";
+import { refuseRenamingRestart } from "../state/renamed";
+import { hasK0sData, unitOf } from "../state/scenario";
+import { type AddOnHost, decideAdd } from "./add";
+import { type Edit, expectsRestart } from "./changes";
+import type { Facts } from "./facts";
+import { decideDelete, type EndOfCluster, type Removal } from "./remove";
+import { decideRepair, type UpdatePlan } from "./update";
+import { decideUpgrade, type UpgradePlan } from "./upgrade";
+
+/** What create, update and delete would plan on a host now. */
+export interface Forecast {
+    /** For a resource that is not in the state yet. */
+    readonly create: AddOnHost | Refusal;
+    /** For the resource that owns the node, or would own it after adoption. Undefined if there is no node. */
+    readonly known: OfOwner | undefined;
+    readonly lookAgain: boolean;
+}
+
+interface OfOwner {
+    /** From the marker or the state. Undefined if the node is not adopted yet. */
+    readonly owner: string | undefined;
+    readonly facts: Facts;
+    readonly repair: Repair | undefined;
+    readonly update: UpdatePlan | UpgradePlan | AddOnHost | Refusal;
+    readonly remove: Removal | EndOfCluster;
+}
+
+interface Resource {
+    readonly isStored: boolean;
+    /** The token of a new resource. */
+    readonly token: string;
+    readonly edit: Edit | undefined;
+}
+
+export function forecast(current: Facts, { isStored, token, edit }: Resource): Forecast {
+    const create = decideAdd({ ...current, state: { token }, isNew: true });
+    const owned = isStored ? { facts: current, owner: current.inputs.owner } : asOwner(current, token);
+    if (owned === undefined) return { create, known: undefined, lookAgain: create.lookAgain };
+    const { facts } = owned;
+    const update = facts.state.status === "joining" ? decideAdd(facts) : decideUpgrade(facts, edit);
+    return {
+        create,
+        known: { ...owned, update, repair: decideRepair(facts), remove: decideDelete(facts) },
+        lookAgain: update.lookAgain,
+    };
+}
+
+/** Without state, the host's marker identifies the owner. A node without a marker is treated as if it had been adopted. */
+function asOwner(facts: Facts, token: string): Pick<OfOwner, "facts" | "owner"> | undefined {
+    const { host, cluster, nodeName, inputs } = facts;
+    if (host === undefined) return undefined;
+    const marker = markerOf(host);
+    const state = { machineId: host.machineId, token: marker?.token ?? token };
+    if (marker !== undefined)
+        return { facts: { ...facts, state, inputs: { ...inputs, owner: marker.owner } }, owner: marker.owner };
+    if (unitOf(host) === undefined && !hasK0sData(host)) return undefined;
+    const marks = { owner: inputs.owner, token, role: kindOf(inputs.role), nodeName };
+    const adopted = whichCluster(host, cluster.helper) === "this" && asAdopted(host, cluster, marks);
+    return { facts: { ...facts, state, ...adopted }, owner: undefined };
+}
+
+/** Applies the checks that each pipeline makes before its first change. */
+export function afterFirstChecks(
+    { create, known, lookAgain }: Forecast,
+    checked: Checked & Pick<Facts, "inputs">,
+): Forecast {
+    const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
+        isRefusal(plan) ? plan : (refuseToBeginAdd(plan, plan.host, checked) ?? plan);
+    const beginUpdate = (plan: OfOwner["update"]): OfOwner["update"] => {
+        if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
+        if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, checked) ?? plan;
+        if (plan.kind !== "repair") return refuseVersions(checked) ?? plan;
+        const restarts = expectsRestart(checked.inputs, plan.host, plan.changes);
+        const renamed = restarts ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;
+        return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
+    };
+    const beginRemoval = (plan: OfOwner["remove"]): OfOwner["remove"] =>
+        plan.kind === "remove" ? (refuseToBeginRemoval(plan, checked) ?? plan) : plan;
+    return {
+        lookAgain,
+        create: beginAdd(create),
+        known: known && { ...known, update: beginUpdate(known.update), remove: beginRemoval(known.remove) },
+    };
+}

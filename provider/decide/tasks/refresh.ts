@@ -1,0 +1,88 @@
+import { defined } from "../../basics/defined";
+import { printable } from "../../basics/text";
+import { memberIdToHex } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+import type { FoundOutputs, KnownNode, NodeStatus } from "../../model/outputs";
+import { directoriesToStore } from "../host/layout";
+import { differingFlags } from "../host/shared-flags";
+import type { Repair } from "../plans/repair-plan";
+import { serverInUse } from "../plans/stranded";
+import { abandonedUpgrade } from "../state/abandoned-upgrade";
+import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
+import { isOtherMachine } from "../state/identity";
+import { memberOn } from "../state/member-on";
+import { refuseRenamingRestart } from "../state/renamed";
+import { warningsFor } from "../state/warnings";
+import type { RepairAction } from "../tables/mending";
+import type { Facts } from "./facts";
+import { decideRepair } from "./update";
+
+/** Drift has fixed wording, without times or reasons that vary, so that a second refresh finds nothing new. */
+export const UNREACHABLE = "the host does not answer by SSH";
+const OTHER_KEY = "the host shows a different SSH host key than expected: it may be another machine";
+
+export type Drift = Pick<Repair, "drift" | "action" | "lookAgain" | "lookAgainFor">;
+
+export function decideDrift(facts: Facts): Drift {
+    const repair = decideRepair(facts);
+    if (repair !== undefined) return repair;
+    if (facts.otherHostKey !== true) return { drift: [UNREACHABLE], action: "fail", lookAgain: false };
+    // A key in the state no longer binds once its node is dead, which may be soon.
+    const lookAgain = facts.inputs.connection.hostKey === undefined;
+    return { drift: [OTHER_KEY], action: "fail", lookAgain, lookAgainFor: LOOK_AGAIN_FOR_LIFE };
+}
+
+/** The outputs after a refresh. */
+export function refreshed<T extends FoundOutputs>(outs: T, facts: Facts, plan: Drift): T {
+    const { host, cluster, inputs, requested } = facts;
+    if (host === undefined) return withDrift(outs, "unreachable", plan.drift);
+    const k0sVersion = host.status.state === "answers" ? host.status.version : outs.k0sVersion;
+    const abandoned = abandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
+    const drift = abandoned === undefined ? plan.drift : [...plan.drift, abandoned];
+    return {
+        ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, plan.action),
+        k0sVersion,
+        ...defined({ apiServer: serverInUse(host) }),
+        // Another machine may be another resource's controller, whose member a removal must not get.
+        ...(!isOtherMachine(host, outs) && {
+            ...provenMember(facts, host),
+            directories: directoriesToStore(inputs, host),
+        }),
+    };
+}
+
+/** A restore gives a member another ID, and the state may have none yet. Only the host's own database or etcd proves which it is. */
+function provenMember({ inputs, targetEtcd, cluster, peerAddress }: Facts, host: HostFacts): KnownNode {
+    const member = inputs.role === "worker" ? undefined : memberOn(host, cluster, peerAddress);
+    if (member === undefined) return {};
+    const served = targetEtcd === undefined || "hangs" in targetEtcd ? undefined : targetEtcd;
+    const isServed =
+        served?.clusterId === cluster.helper.etcdClusterId && served.memberIds?.includes(member.id) === true;
+    return host.data.etcdIds !== undefined || isServed ? { memberId: memberIdToHex(member.id), peerAddress } : {};
+}
+
+/** An unfinished join keeps its status, so that the next `up` resumes it. */
+export function withDrift<T extends FoundOutputs>(
+    outs: T,
+    status: NodeStatus,
+    drift: readonly string[],
+    action?: RepairAction,
+): T {
+    if (outs.status === "joining") return outs;
+    const sentences = drift.map(printable);
+    const found = drift.length === 0 ? "ready" : sentences.join("; ");
+    // A rebuild removes the node from the cluster, which the preview must show.
+    return { ...outs, status, state: action === "rebuild" ? `rebuild: ${found}` : found, drift: sentences };
+}
+
+/** Findings that are not drift: no update can repair them, and a working node must not appear in the preview. */
+export function refreshWarnings({ host, cluster, inputs, state, nodeName }: Facts, { action }: Drift): string[] {
+    const isOwn = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
+    const renamed = isOwn ? refuseRenamingRestart(host, nodeName) : undefined;
+    const warnings = [...warningsFor(host, cluster), ...(renamed ? [`${renamed.what}. ${renamed.advice ?? ""}`] : [])];
+    const { address, args: helperArgs = [] } = cluster.helper;
+    const args = address === inputs.host ? undefined : host?.units.controller?.args;
+    const flags = args === undefined ? [] : differingFlags(args, { helperArgs, installFlags: inputs.installFlags });
+    const differing = `these flags must match on all controllers, but ${address} has different values: ${flags.join(", ")}`;
+    return [...warnings.map((warning) => `warning: ${warning}`), ...(flags.length === 0 ? [] : [differing])];
+}

@@ -1,0 +1,83 @@
+import { memberIdToHex } from "../../model/cluster";
+import type { DepartingNode } from "../../model/intent";
+import { planEndOfCluster } from "../plans/last-controller";
+import { type LeaveAlone, planRemove, type RemovePlan } from "../plans/plan";
+import { blocksJoin } from "../plans/predecessors";
+import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "../plans/refusal";
+import { isErasedHostOf, livenessOf, tracesOf } from "../state/dead";
+import { isOtherMachine } from "../state/identity";
+import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./facts";
+
+/** Seconds: a minute without heartbeats, and the time that Kubernetes needs to notice. */
+const WAIT_FOR_PROOF = 90;
+
+export type Removal = RemovePlan | LeaveAlone | Refusal;
+
+/** The last controller may leave, which destroys the cluster (safety.md 24). */
+export interface EndOfCluster extends Plan {
+    readonly kind: "end-cluster";
+}
+
+export function decideRemove(facts: Facts): Removal {
+    return guarded(facts, () => unlessHelper(facts, planRemove(forMatrix(facts))));
+}
+
+export function decideDelete(facts: Facts): Removal | EndOfCluster {
+    return isLastController(facts) ? guarded({ ...facts, record: undefined }, decideEnd) : decideRemove(facts);
+}
+
+export function isLastController({ isAlone, inputs }: Pick<Facts, "isAlone" | "inputs">): boolean {
+    return isAlone && inputs.role !== "worker";
+}
+
+/** Refuses to remove the helper controller itself. */
+export function unlessHelper({ cluster: { helper } }: Facts, plan: Removal): Removal {
+    if (plan.kind !== "remove" || plan.member?.id !== helper.memberId) return plan;
+    return refuse(`${helper.address} in cluster.controllers is the controller being removed`, []);
+}
+
+/** Refused while other Nodes exist. The loop waits for those that this run removes. */
+function decideEnd(facts: Facts): EndOfCluster | LeaveAlone | Refusal {
+    const plan = planEndOfCluster(forMatrix(facts), facts.inputs);
+    if (plan.kind !== "end-cluster") return plan;
+    if (plan.otherNodes.length === 0) return { kind: "end-cluster", lookAgain: false };
+    return {
+        ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
+        stage: "removing the last controller",
+        advice: `Remove them first. ${NOT_BEGUN_ADVICE}`,
+        passesWithOthers: true,
+    };
+}
+
+/** The removal of a node that is presumed dead, ahead of the engine's delete. */
+export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
+    const { cluster, record } = facts;
+    const skip = (why: string): LeaveAlone => ({ kind: "leave-alone", why, lookAgain: false });
+    if (!blocksJoin(dead, dead.nodeName, cluster, record === undefined ? [] : [record]))
+        return skip(`${dead.host} is already out of the cluster`);
+    if (responds(facts, dead)) return skip(`${dead.host} responds to SSH, so its successor does not remove it`);
+    const { life, why } = livenessOf(dead, cluster);
+    if (life === "dead") return decideRemove(facts);
+    return {
+        ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),
+        lookAgainFor: WAIT_FOR_PROOF,
+        advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
+    };
+}
+
+/** A rejected login is a response too. Another machine at the address is not the dead node, and neither is an erased one. */
+function responds({ host, loginRejected, cluster }: Situation, dead: DepartingNode): boolean {
+    if (host === undefined) return loginRejected === true;
+    const { member } = tracesOf(dead, cluster);
+    return !isOtherMachine(host, dead) && !(member && isErasedHostOf(member, host));
+}
+
+export function isHealthyMember({ state, cluster }: Facts): boolean {
+    return tracesOf(state, cluster).member?.health === "healthy";
+}
+
+/** IDs of the unhealthy members beside which this healthy controller cannot leave. */
+export function blockersOf(facts: Facts): string[] {
+    const unhealthy = facts.cluster.members.filter(({ health }) => health !== "healthy");
+    return isHealthyMember(facts) ? unhealthy.map(({ id }) => memberIdToHex(id)) : [];
+}

@@ -1,0 +1,159 @@
+import { defined } from "../../basics/defined";
+import { firstLine } from "../../basics/text";
+import type { HostFacts } from "../../model/host";
+import { removeUnreachableCommand } from "../../model/intent";
+import { installOf, installProblems } from "../host/component-versions";
+import { nodeNameOf, peerAddressOf } from "../host/names";
+import { preflightFor, preflightProblems } from "../host/preflight";
+import type { RemovePlan } from "../plans/plan";
+import { planRollback, type Rollback } from "../plans/plan-rollback";
+import { planRebuild } from "../plans/rebuild";
+import { isRefusal, type Refusal, refuse, unchanged } from "../plans/refusal";
+import { repairFor } from "../plans/repair";
+import type { Repair } from "../plans/repair-plan";
+import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
+import { departingControllers } from "../state/departing";
+import { isOtherMachine } from "../state/identity";
+import { refuseRenamingRestart } from "../state/renamed";
+import { refuseWithoutHost } from "./add";
+import { type Changes, changesOf, type Edit } from "./changes";
+import { type Facts, forMatrix, guarded, hasBegun, type Plan } from "./facts";
+import { type Removal, unlessHelper } from "./remove";
+
+export interface NodeUpdate {
+    readonly repair: Repair;
+    readonly changes: Changes;
+    /** Set if the program has reverted an unfinished upgrade. */
+    readonly rollback?: Rollback | undefined;
+}
+
+/** An update finishes an interrupted join, repairs the node in place, or rebuilds it. */
+export type UpdatePlan = Plan &
+    Pick<Repair, "drift"> &
+    (
+        | { readonly kind: "finish" }
+        | (NodeUpdate & { readonly kind: "repair"; readonly host: HostFacts })
+        | { readonly kind: "rebuild"; readonly removal: RemovePlan }
+    );
+
+/** How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable. */
+export function decideRepair(facts: Facts): Repair | undefined {
+    const { host, cluster, inputs, api, run } = facts;
+    const departing = inputs.role === "worker" ? departingControllers(cluster, inputs.owner, run.departures) : [];
+    const addresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
+    return host && repairFor({ ...inputs, ...facts, apiAccess: api.apiAccess, host, departing: addresses });
+}
+
+/** Without `edit`, the inputs count as unchanged. */
+export function decideUpdate(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
+    return guarded<UpdatePlan>(facts, ({ host, nodeName, inputs, requested }) => {
+        if (facts.otherHostKey === true) return refuseOtherHostKey(facts);
+        const repair = decideRepair(facts);
+        if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
+        const { drift, action, lookAgain, lookAgainFor } = repair;
+        const wait = { lookAgain, ...defined({ lookAgainFor }) };
+        if (action === "fail") return refuseRepair(facts, repair);
+        if (action === "finish") return { kind: "finish", drift, ...wait };
+        if (action === "rebuild") {
+            const removal = decideRebuild(facts);
+            if (removal.kind === "leave-alone")
+                return refuse(`it cannot be rebuilt: ${removal.why}`, [], "other-owner");
+            return isRefusal(removal) ? { ...removal, ...wait } : { kind: "rebuild", removal, drift, ...wait };
+        }
+        const changes = changesOf(inputs, host, edit);
+        const rollback = planRollback(host, requested);
+        if (rollback?.kind === "refuse") return rollback;
+        // For changed settings, the pipeline refuses once it knows that they need a restart.
+        const renamed = changes.restart || rollback !== undefined ? refuseRenamingRestart(host, nodeName) : undefined;
+        // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
+        return (
+            renamed ?? {
+                kind: "repair",
+                repair,
+                changes,
+                rollback,
+                host,
+                drift,
+                ...(rollback ? { lookAgain: false } : wait),
+            }
+        );
+    });
+}
+
+/** A controller restarts or rejoins only while all other members are healthy. */
+export function needsAllVoters(plan: UpdatePlan): boolean {
+    return plan.kind !== "repair" || plan.changes.settings !== undefined || plan.changes.restart;
+}
+
+/** The removal of what is left of a node whose host joins again in the same update (safety.md 12). */
+export function decideRebuild(facts: Facts): Removal {
+    return guarded(facts, ({ host, inputs, state }) => {
+        if (host === undefined) return refuseWithoutHost(facts);
+        const unfit = refuseUnfitToRejoin(facts, host);
+        if (unfit !== undefined) return unfit;
+        // A new machine may have another name and another address than the old one.
+        const found = peerAddressOf(host, inputs);
+        const renewed = { nodeName: nodeNameOf(host, inputs), peerAddress: found.ok ? found.address : host.address };
+        return unlessHelper(
+            facts,
+            planRebuild({ ...forMatrix(facts), host }, isOtherMachine(host, state) ? renewed : facts),
+        );
+    });
+}
+
+/** The name that locks a worker during the join of its rebuild. */
+export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): string {
+    const isNewWorker = host !== undefined && inputs.role === "worker" && isOtherMachine(host, state);
+    return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
+}
+
+/** Skips the disk check, because the reset frees space. */
+function refuseUnfitToRejoin({ inputs, cluster }: Facts, host: HostFacts): Refusal | undefined {
+    const tooOld = installProblems(installOf(inputs, cluster), cluster);
+    const preflight = { ...preflightFor(inputs, cluster.helper.k0sVersion), minDiskMiB: false } as const;
+    const problems = [...tooOld, ...preflightProblems(host, preflight, inputs.role)];
+    if (problems.length === 0) return undefined;
+    return refuse(
+        `it cannot be added again: ${problems.join("; ")}`,
+        [],
+        tooOld.length > 0 ? "version-mismatch" : undefined,
+    );
+}
+
+type Drift = Pick<Repair, "drift" | "lookAgain"> & Partial<Repair>;
+
+function unreachableDrift({ inputs, unreachable = "the host is unreachable", loginRejected }: Facts): Drift {
+    const advice =
+        "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
+        `run \`${removeUnreachableCommand([inputs.host])}\`.`;
+    return { drift: [unreachable], lookAgain: false, ...(loginRejected !== true && { advice }) };
+}
+
+function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, lookAgainFor }: Drift): Refusal {
+    return {
+        ...refuse(drift.join("; "), [], topic, lookAgain),
+        stage: "repairing",
+        advice: `This is not repaired automatically. ${unchanged(hasBegun(facts))} ${advice}`.trimEnd(),
+        saysAll: true,
+        stands: true,
+        ...defined({ lookAgainFor }),
+    };
+}
+
+/** A key in the program binds until the user changes it. A key in the state binds while its node is alive, which may soon end. */
+function refuseOtherHostKey(facts: Facts): Refusal {
+    const { hostKey, openSsh } = facts.inputs.connection;
+    const isNamed = hostKey !== undefined;
+    // With openSsh the expected key may come from known_hosts, which also applies to a dead node.
+    const old = isNamed || Boolean(openSsh) ? "" : ", and the node in the state is alive";
+    return {
+        ...refuse(`the host shows a different SSH host key than expected${old}`, [firstLine(facts.unreachable ?? "")]),
+        stage: "repairing",
+        advice:
+            "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
+            "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
+            `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts))}`,
+        saysAll: true,
+        ...(isNamed ? { stands: true } : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
+    };
+}

@@ -1,0 +1,48 @@
+import { openHost } from "../../adapters/ssh/pool";
+import { optional } from "../../basics/optional";
+import { addressesOf, shareAddress } from "../../model/addresses";
+import type { ClusterFacts, Member } from "../../model/cluster";
+import type { Session } from "../reconcile/session";
+import { probeBriefly } from "../reconcile/target";
+
+/**
+ * Warns before a join if `cluster.maxControllers` would refuse a later join of this run. It cannot refuse, because a provider does not
+ * see `--target`. `undone`: a member of an interrupted join, which is removed first.
+ */
+export async function warnOfTightLimit(
+    session: Session,
+    cluster: ClusterFacts,
+    undone: Member | undefined,
+): Promise<void> {
+    const { inputs } = session;
+    if (inputs.role === "worker") return;
+    const { maxControllers } = inputs.cluster;
+    const members = cluster.members.filter(({ id }) => id !== undone?.id);
+    const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    const others = plannedHosts(session).filter((host) => !shareAddress([host], [inputs.host, ...peers]));
+    if (members.length + 1 + others.length <= maxControllers) return;
+    const joining = await Promise.all(others.map((host) => hasYetToJoin(session, host, peers)));
+    const peak = members.length + 1 + joining.filter(Boolean).length;
+    if (peak <= maxControllers) return;
+    session.log.line(
+        `warning: if all new hosts join in this run, there would be ${peak} controllers, and the join that exceeds ` +
+            `cluster.maxControllers (${maxControllers}) is refused. New controllers join before old ones leave: ` +
+            `set \`cluster.maxControllers\` to ${peak}, or replace fewer hosts per run, for example with --target`,
+        "quiet",
+    );
+}
+
+function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] {
+    const component = program.componentOf(inputs.owner);
+    if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
+    const replacements = program.replacementsBeside(inputs, cluster.helperFacts.clusterId);
+    return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
+}
+
+/** A program may list a member under a DNS name or a public address. A host that cannot be probed is not counted. */
+async function hasYetToJoin({ inputs }: Session, host: string, peers: readonly string[]): Promise<boolean> {
+    const { hostKey: _, ...own } = inputs.connection;
+    const connection = inputs.cluster.controllers.find((one) => one.host === host)?.connection ?? own;
+    const facts = await optional(probeBriefly(openHost(host, connection), inputs));
+    return facts !== undefined && !shareAddress(addressesOf(facts), peers);
+}

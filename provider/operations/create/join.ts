@@ -1,0 +1,175 @@
+/** Joins or adopts a node: for a create, for an update that resumes one, and for a rebuild. */
+import { documentPath } from "../../basics/documents";
+import { RefusedError } from "../../basics/errors";
+import { removedIn } from "../../cluster/removed-controllers";
+import { resourceId } from "../../decide/host/names";
+import { unsealedWarning } from "../../decide/plans/bootstrap";
+import type { AddPlan, LeaveAlone } from "../../decide/plans/plan";
+import { permissionAdvice, predecessorsOf, type Succession, withoutNodes } from "../../decide/plans/predecessors";
+import type { Refusal } from "../../decide/plans/refusal";
+import { livenessOf } from "../../decide/state/dead";
+import { unknownTokenWarning } from "../../decide/state/unknown-token";
+import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "../../decide/tasks/add";
+import type { Facts } from "../../decide/tasks/facts";
+import type { KnownSettings, Origin } from "../../model/host";
+import { kindOf } from "../../model/inputs";
+import type { FoundOutputs } from "../../model/outputs";
+import { addNode } from "../../pipelines/add-node";
+import { checkBeforeJoin } from "../../pipelines/before-join";
+import { undoJoin } from "../../pipelines/undo-join";
+import type { Run } from "../../run/run";
+import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { planConfiguration } from "../../stages/files/sync-configuration";
+import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
+import type { HostOperation } from "../../stages/operation";
+import { finishOperation } from "../found";
+import { replan } from "../reconcile/loop";
+import { controllersOf, hostOperationOf, type PoolRound } from "../reconcile/operation";
+import { successionOf } from "../reconcile/remove-dead";
+import type { Node } from "../reconcile/session";
+import type { Round, Task } from "../reconcile/task";
+import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
+import { warnOfTightLimit } from "./controller-limit";
+import type { Prefetch } from "./prefetch";
+
+export interface JoinOptions {
+    /** The error for Pulumi if the join fails after it has begun. */
+    readonly failed: (operation: HostOperation, error: unknown) => unknown;
+    /** The settings that an interrupted join used, if the program has changed them since. */
+    readonly given?: KnownSettings | undefined;
+    readonly prefetch?: Prefetch;
+    /** The node replaces a dead one, so other broken nodes do not block it. */
+    readonly isRepair?: boolean;
+}
+
+export interface Joined {
+    readonly id: string;
+    readonly found: FoundOutputs;
+}
+
+export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined> {
+    return {
+        action: "add",
+        plan: (facts) => decideSuccession(facts, successionOf(run, facts)),
+        onPlanned: (facts, plan) => recordAdd(run, facts, plan),
+        locksMachine: () => true,
+        prepare: async (round) => {
+            if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
+            await options.prefetch?.beforeJoin(round);
+        },
+        beforeRemovingDead: checkSuccessor,
+        apply: (round) => (isJoin(round.plan) ? succeed : add)(options, round),
+    };
+}
+
+/** Records the machine behind a new node, so that deletes leave it alone (safety.md 30) and its clones do not join (safety.md 4). */
+export function recordAdd(run: Run, { host, inputs }: Facts, plan: AddOnHost | Refusal | LeaveAlone): void {
+    if (host === undefined) return;
+    run.declarations.reached(kindOf(inputs.role), inputs.owner, host.machineId);
+    if (plan.kind === "add" && isJoin(plan)) run.inFlight.claimMachine(host);
+}
+
+/** Adds the node as part of another change, under that change's lock and on fresh facts. */
+export async function addUnder(options: JoinOptions, round: PoolRound): Promise<FoundOutputs> {
+    return (await add(options, await planAgain(options, round))).found;
+}
+
+function planAgain(options: JoinOptions, round: PoolRound): Promise<Round<AddOnHost>> {
+    return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
+}
+
+/** Nothing is removed for a host that could not join afterwards. An interrupted join has passed these checks already. */
+async function checkSuccessor(round: Round<AddOnHost>): Promise<void> {
+    const { session, facts, plan } = round;
+    if (plan.undo !== undefined) return;
+    const operation = hostOperationOf(round, {
+        clusterFacts: withoutNodes(facts.cluster, plan.removeFirst ?? []),
+        isRepair: true,
+    });
+    await checkBeforeJoin(operation, controllersOf(operation, session.run));
+    if (operation.kind === "controller") await planConfiguration(operation);
+}
+
+/** Joins a node that may be the successor of a dead one (safety.md 25). */
+async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
+    const { session, facts, plan } = round;
+    await warnOfTightLimit(session, facts.cluster, plan.undo?.member);
+    const succession = successionOf(session.run, facts);
+    const predecessors = predecessorsOf(succession, facts.cluster);
+    const isRepair =
+        options.isRepair === true ||
+        facts.run.removedFirst.length > 0 ||
+        predecessors.some(({ isPermitted }) => isPermitted) ||
+        (await followsDeadNode(round, succession));
+    try {
+        return await add({ ...options, isRepair }, round);
+    } catch (error) {
+        const dead = predecessors
+            .map(({ node }) => node)
+            .filter((node) => livenessOf(node, facts.cluster).life === "dead");
+        const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
+        if (!isBlocked || isRepair || dead.length === 0) throw error;
+        const advice = `${error.details.advice ?? ""} ${permissionAdvice(dead, succession)}`;
+        throw new RefusedError({ ...error.details, advice });
+    }
+}
+
+/** True if the node that it replaces is gone already: removed by a sibling, by an interrupted run, or by a delete that came first. */
+async function followsDeadNode({ session, facts: { cluster } }: Round, succession: Succession): Promise<boolean> {
+    const { kind, isPermitted, named, replaced } = succession;
+    if ((!isPermitted && named.length === 0) || cluster.nodes.every(({ ready }) => ready)) return false;
+    if (replaced.some(({ node }) => livenessOf(node, cluster).life === "dead")) return true;
+    if (kind === "worker") return false;
+    // A removal notes the machine ID only if the host responded.
+    const latest = removedIn(await session.cluster.kube.clusterAnnotations()).at(-1);
+    return latest !== undefined && latest.machineId === undefined;
+}
+
+/** If an interrupted operation of this resource has left something behind, rolls that back first and plans again. */
+async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<Joined> {
+    const { session, facts, plan } = round;
+    const { node, run, log } = session;
+    const isRepair = options.isRepair === true;
+    let operation = hostOperationOf(round, { isRepair });
+    const runPipeline = (subject: HostOperation, steps: AddPlan, given?: KnownSettings): Promise<void> =>
+        addNode(subject, steps, subject.kind === "controller" ? controllersOf(subject, run) : [], given);
+    // A join compares versions itself, once the host is checked.
+    if (plan.undo !== undefined || !isJoin(plan)) await refuseWhileVersionsMove(operation);
+    const origin = facts.state.origin ?? originOf(plan);
+    Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
+    try {
+        plan.notes.forEach((note) => log.line(note));
+        const warning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
+        if (warning !== undefined) log.line(warning, "quiet");
+        if (plan.undo === undefined) {
+            await runPipeline({ ...operation, prefetched: options.prefetch?.pathFor(operation) }, plan, options.given);
+        } else {
+            await undoJoin(operation, plan.undo);
+            const afresh = await planAgain(options, round);
+            if (afresh.plan.undo !== undefined) throw notRolledBack(node);
+            operation = hostOperationOf(afresh, { isRepair });
+            await runPipeline(operation, afresh.plan);
+        }
+        const found = await finishOperation(operation, run);
+        if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
+        const unsealed = unsealedWarning(operation.hostFacts);
+        if (unsealed !== undefined)
+            log.line(`warning: ${unsealed}; see ${documentPath("guides/first-controller.md")}`, "quiet");
+        return { id: idOf(operation), found };
+    } catch (error) {
+        throw options.failed(operation, error);
+    }
+}
+
+function originOf({ steps }: AddPlan): Origin {
+    return steps.kind === "adopt" || steps.kind === "wait-ready" || steps.kind === "restart" ? "adopted" : "joined";
+}
+
+export function idOf({ cluster, nodeName }: HostOperation): string {
+    return resourceId(cluster.helperFacts.clusterId, nodeName);
+}
+
+function notRolledBack({ inputs: { host } }: Node): RefusedError {
+    const what = "an interrupted operation could not be rolled back";
+    return new RefusedError({ stage: "planning the operation", host, what, topic: "interrupted-removal" });
+}

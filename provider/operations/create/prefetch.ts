@@ -1,0 +1,117 @@
+import { isDeepStrictEqual } from "node:util";
+import { bothEnd } from "../../basics/both-end";
+import { reasonOf } from "../../basics/errors";
+import { Queue } from "../../basics/queue";
+import { inputsOnHost } from "../../decide/host/layout";
+import { isUnclaimed, wantsBinaryEarly } from "../../decide/plans/dependents";
+import type { AddOnHost } from "../../decide/tasks/add";
+import { shareAddress } from "../../model/addresses";
+import type { NodeInputs } from "../../model/inputs";
+import { withJoinVersion } from "../../model/upgrade";
+import { prefetchBinary, type Prefetching } from "../../stages/files/prefetch-binary";
+import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/files/stage-binary";
+import type { Machine } from "../../stages/operation";
+import { commandDeadline } from "../../stages/timing";
+import { checkedDependents, openDependent } from "../reconcile/dependents";
+import type { Node } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
+import type { Round } from "../reconcile/task";
+
+type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
+
+/** Controllers join one at a time, and workers after them. Their binaries are copied up front, in parallel and without the lock. */
+export class Prefetch {
+    private toDependents: Promise<void> | undefined;
+    /** Dependents that are still queued by then copy the binary themselves, so that a large pool does not delay the controllers. */
+    private isFinished = false;
+
+    private constructor(private readonly node: Node) {}
+
+    /** Runs a create or an update. No copy outlives it, and files that will not be used are removed. */
+    static async during<T>(node: Node, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
+        const { inputs, run } = node;
+        const prefetch = new Prefetch(node);
+        const unused = [inputs.owner];
+        try {
+            return await action(prefetch);
+        } catch (error) {
+            unused.push(...run.dependents.of(inputs.owner).map(({ owner }) => owner));
+            throw error;
+        } finally {
+            prefetch.isFinished = true;
+            await prefetch.toDependents;
+            await Promise.all(unused.map((owner) => prefetch.discard(owner)));
+        }
+    }
+
+    /** The file that was copied for this node, unless its machine or its source turned out to be another. */
+    pathFor({ inputs, hostFacts }: Pick<Machine, "inputs" | "hostFacts">): string | undefined {
+        const file = this.node.run.prefetched.get(inputs.owner);
+        const isSame = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
+        return isSame ? file.path : undefined;
+    }
+
+    /** A controller that joins alone keeps no other waiting, so it receives nothing until all its checks have passed. */
+    async beforeJoin({ session, facts, plan }: Round<AddOnHost>): Promise<void> {
+        const { log, cluster, run } = session;
+        const { host: hostFacts } = plan;
+        const inputs = inputsOnHost(session.inputs, hostFacts);
+        const source = helperBinary(session);
+        const joins = inputs.role !== "worker" && plan.steps.kind === "join" && plan.undo === undefined;
+        if (!joins || run.prefetched.has(inputs.owner) || !wantsBinaryEarly(hostFacts, inputs, source.version)) return;
+        const access = { cluster, clusterFacts: facts.cluster };
+        if (this.supplyDependents(source, access) === 0 && !run.inFlight.isAddingController(inputs)) return;
+        const target = session.target.onMachine({ machineId: hostFacts.machineId });
+        await this.copy({ ...access, inputs, log, target, hostFacts }, source);
+    }
+
+    /** Starts copying to the dependents that are not in the cluster, and returns their number. */
+    supplyDependents(source: BinarySource, access: ClusterAccess = {}): number {
+        if (this.toDependents !== undefined) return 0;
+        const { inputs: own, run } = this.node;
+        const { members = [], nodes = [] } = access.clusterFacts ?? {};
+        const joined = [
+            ...members.flatMap(({ peerHosts }) => peerHosts),
+            ...nodes.flatMap(({ addresses }) => addresses),
+        ];
+        const dependents = checkedDependents(run.dependents.claim(own.owner, "join"), own);
+        const joining = dependents.filter(({ host }) => !shareAddress([host], joined));
+        const queue = new Queue(PARALLEL_COPIES);
+        this.toDependents = bothEnd(...joining.map((inputs) => queue.run(() => this.supply(inputs, source, access))));
+        return joining.length;
+    }
+
+    /** Never fails: the controller's result must reach the state, and the dependent's own join reports what is wrong. */
+    private async supply(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
+        if (this.isFinished) return;
+        try {
+            const machine = await openDependent(withJoinVersion(inputs, source.version));
+            if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
+            if (wantsBinaryEarly(machine.hostFacts, machine.inputs, source.version))
+                await this.copy({ ...access, ...machine }, source);
+        } catch (error) {
+            logOf(inputs).line(`k0s was not copied in advance: ${reasonOf(error)}`);
+        }
+    }
+
+    private async copy(receiver: Prefetching, source: BinarySource): Promise<void> {
+        const path = await prefetchBinary(receiver, source);
+        if (path === undefined) return;
+        const { inputs, log, target } = receiver;
+        const { machineId } = receiver.hostFacts;
+        // Not bound to the marker, which the join changes.
+        const remove = (): Promise<void> =>
+            target
+                .onMachine({ machineId })
+                .removeFiles([path], commandDeadline())
+                .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
+        this.node.run.prefetched.set(inputs.owner, { path, machineId, k0s: inputs.k0s, remove });
+    }
+
+    private async discard(owner: string): Promise<void> {
+        const { prefetched } = this.node.run;
+        const file = prefetched.get(owner);
+        prefetched.delete(owner);
+        await file?.remove();
+    }
+}

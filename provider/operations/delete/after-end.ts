@@ -1,0 +1,109 @@
+/** Deletes of nodes whose cluster no longer exists (safety.md 24). */
+import type { HostView } from "../../adapters/host";
+import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { shellWord } from "../../basics/shell";
+import { isAfterEnd, planAfterEnd } from "../../decide/plans/last-controller";
+import { isRefusal, refusedBy } from "../../decide/plans/refusal";
+import type { HostFacts } from "../../model/host";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import { urnOf } from "../../model/owner";
+import { resetAfterEnd } from "../../pipelines/end-cluster";
+import { skippedHooks } from "../../stages/hooks";
+import { newProgress } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
+import type { Node } from "../reconcile/session";
+import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reconcile/target";
+
+const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
+
+type StoredNode = Node & { readonly state: NodeOutputs };
+
+/** Resets the host if the end of its cluster is on record, in this run or in the host's marker. Returns false otherwise. */
+export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
+    const { inputs, run, state } = node;
+    const isRecorded = state.clusterId !== undefined && run.endedClusters.has(state.clusterId);
+    if (!isRecorded && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
+    const target = openTarget(node);
+    const host = await (isRecorded ? probe(target, node) : probeOnce(target, node));
+    if (host === undefined) return isRecorded && withoutMachine(inputs);
+    if (!isRecorded && !isAfterEnd(host, state)) return false;
+    await resetOwn(node, target, host);
+    return true;
+}
+
+/** Resets the only controller although its k0s cannot start, which destroys the cluster. The program has explicitly allowed it. */
+export async function resetAlone(node: StoredNode, error: MkeError): Promise<void> {
+    const target = openTarget(node);
+    const host = await probe(target, node);
+    if (host === undefined) throw error;
+    logOf(node.inputs).line(
+        `${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`,
+    );
+    await resetOwn(node, target, host);
+    node.run.endedClusters.add(node.state.clusterId ?? "");
+}
+
+async function resetOwn({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
+    const plan = planAfterEnd(host, inputs, state);
+    if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
+    if (plan.kind === "leave-alone")
+        return logSkipped(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
+    const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
+    await resetAfterEnd({ ...machineOn(target, inputs, host), progress, isLastController: inputs.role !== "worker" });
+}
+
+function probe(target: HostView, node: Node): Promise<HostFacts | undefined> {
+    return probeTarget(target, node).catch((error: unknown) => {
+        if (error instanceof ConnectionError) return undefined;
+        throw error;
+    });
+}
+
+/** Leaves the wait for a silent host to the ordinary removal, which can ask the cluster whether the host is dead. */
+function probeOnce(target: HostView, node: Node): Promise<HostFacts | undefined> {
+    const { inputs, run } = node;
+    const seconds = Math.max(briefSeconds(inputs) - run.silent.silentFor(inputs.host) / 1000, 1);
+    const askedAt = performance.now();
+    return probeTarget(target, node, seconds).catch((error: unknown) => {
+        // A timeout after the login means a slow host, not a dead one.
+        if (error instanceof TimeoutError) return probe(target, node);
+        if (!(error instanceof ConnectionError)) throw error;
+        if (error.retryable) run.silent.add(inputs.host, askedAt);
+        return undefined;
+    });
+}
+
+function withoutMachine(inputs: NodeInputs): true {
+    if (inputs.onUnreachable !== "remove-from-cluster") {
+        throw new ConnectionError({
+            stage: "resetting",
+            host: inputs.host,
+            what: "the host is unreachable, and its cluster was destroyed",
+            advice: 'Restore SSH access, or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
+        });
+    }
+    logSkipped(inputs, "its cluster was destroyed and its host is unreachable: skipping the reset");
+    return true;
+}
+
+function logSkipped(inputs: NodeInputs, why: string): void {
+    for (const line of [why, ...skippedHooks(inputs)]) logOf(inputs).line(line, "quiet");
+}
+
+/** Adds the way out for a delete that reached no controller. It stays refused, because a network outage looks the same. */
+export function withStateDeleteAdvice(
+    error: ConnectionError,
+    { owner, role, clusterId = "" }: NodeOutputs,
+): ConnectionError {
+    // Dependents come later in the state, so it is walked backwards. Every user of this package has Node.js.
+    const script =
+        "for (const r of JSON.parse(fs.readFileSync(0)).deployment.resources.reverse()) " +
+        `if (r.type.startsWith("${TYPE_PREFIX}") && r.outputs.clusterId === ${JSON.stringify(clusterId)}) console.log(r.urn)`;
+    const advice = [
+        ...(error.details.advice === undefined ? [] : [error.details.advice]),
+        "A network outage looks the same as a cluster that no longer exists. If all of its machines are gone for good, delete this " +
+            `node from the state with \`pulumi state delete --yes ${shellWord(urnOf(owner, kindOf(role)))}\`, or all nodes of the cluster with:`,
+        `  pulumi stack export | node -e ${shellWord(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,
+    ];
+    return new ConnectionError({ ...error.details, advice: advice.join("\n"), retryable: error.retryable });
+}

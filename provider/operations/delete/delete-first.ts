@@ -1,0 +1,46 @@
+/** Replacements that remove a node before its successor joins (safety.md 32). */
+import { withLogins } from "../../inputs/controllers";
+import type { GivenInputs, NodeInputs } from "../../model/inputs";
+import { unavailableLimit } from "../../model/pool";
+import type { Turn } from "../../run/replacement-turns";
+import type { Run } from "../../run/run";
+import type { NodeOutputs } from "../../state/outputs";
+import { newNode } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
+import { checkSuccessor, servesNow } from "./check-successor";
+
+/**
+ * For `diff`, in an update. Under `--continue-on-error` the engine never exits after a failed delete-first delete, whereas an error
+ * from `diff` ends the run. So the successor is checked here, and the last node of a component waits here for the others.
+ */
+export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
+    const turn = await checkedTurn(run, old);
+    if (turn?.limit !== undefined && run.declarations.isLastOfComponent(old)) await run.turns.awaitRoom(turn);
+}
+
+/** Runs a removal. If it precedes the node's own successor, it waits for its turn and requires that the successor can join. */
+export async function beforeSuccessor(run: Run, old: NodeOutputs, removal: () => Promise<void>): Promise<void> {
+    const turn = await checkedTurn(run, old);
+    return turn === undefined ? removal() : run.turns.remove(turn, removal);
+}
+
+/** Undefined unless the engine has shown the successor's inputs. */
+function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
+    const given = run.declarations.deletedFirst(old)?.successor;
+    if (given === undefined) return undefined;
+    const successor = run.program.withRoomToReplace(withLogins(given as unknown as GivenInputs));
+    return run.turns.checkOnce(successor.owner, async () => {
+        const serves = await servesNow(newNode(run, run.removalInputs(old), old));
+        await checkSuccessor(run, old, successor, serves);
+        // A broken node does not wait: the healthy nodes ahead of it may be waiting for its removal.
+        const limit = serves ? limitFor(run, successor) : undefined;
+        return { ...successor, clusterId: old.clusterId, limit, log: logOf(successor) };
+    });
+}
+
+/** Undefined for a worker without `maxUnavailable`. */
+function limitFor({ program }: Run, { owner, role, pool }: NodeInputs): number | undefined {
+    if (role !== "worker") return 1;
+    // The size of a pool of separate resources is not known here, so a percentage allows one at a time.
+    return pool && unavailableLimit(pool.maxUnavailable, program.componentOf(owner)?.hosts.length ?? 0);
+}

@@ -1,0 +1,156 @@
+import { isDeepStrictEqual } from "node:util";
+import { requireEngine } from "../../basics/engine";
+import { ConnectionError, RefusedError } from "../../basics/errors";
+import { optional } from "../../basics/optional";
+import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
+import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
+import { checkRunGuards, type DeleteInRun, refuseEndOfCluster } from "../../decide/plans/run-guards";
+import { type Facts, withoutDead } from "../../decide/tasks/facts";
+import {
+    blockersOf,
+    decideDelete,
+    type EndOfCluster,
+    isHealthyMember,
+    isLastController,
+} from "../../decide/tasks/remove";
+import type { NodeInputs } from "../../model/inputs";
+import { keyIn } from "../../model/intent";
+import { endCluster } from "../../pipelines/end-cluster";
+import { withLogin } from "../../run/permissions";
+import type { Component } from "../../run/program";
+import type { Run } from "../../run/run";
+import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { skippedHooks } from "../../stages/hooks";
+import type { NodeOutputs } from "../../state/outputs";
+import { reconcile } from "../reconcile/loop";
+import { hostOperationOf } from "../reconcile/operation";
+import { successionOf } from "../reconcile/remove-dead";
+import { removeNode } from "../reconcile/remove-node";
+import { newNode, type Node } from "../reconcile/session";
+import { logOf, openTarget, probeBriefly } from "../reconcile/target";
+import type { Round, Task } from "../reconcile/task";
+import { removedAfterEnd, resetAlone, withStateDeleteAdvice } from "./after-end";
+import { beforeSuccessor } from "./delete-first";
+
+type DeletePlan = RemovePlan | EndOfCluster;
+type StoredNode = Node & { inputs: NodeInputs; readonly state: NodeOutputs };
+
+/**
+ * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the removal, and
+ * can be run again after a failure at any point.
+ */
+export async function remove(run: Run, state: NodeOutputs): Promise<void> {
+    await requireEngine("delete");
+    const node: StoredNode = newNode(run, run.removalInputs(state), state);
+    await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node)));
+}
+
+async function deleteNode(node: StoredNode): Promise<void> {
+    node.inputs = await withWorkingLogin(node);
+    if (await removedAfterEnd(node)) return;
+    try {
+        await reconcile(node, deleteTask(node));
+    } catch (error) {
+        const hasPlanned = node.blockedBy !== undefined;
+        const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
+        throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
+    }
+}
+
+function deleteTask(node: StoredNode): Task<DeletePlan, void> {
+    return {
+        action: "remove",
+        plan: (facts) => planDelete(node, facts),
+        onPlanned: (facts) => void (node.blockedBy = blockersOf(facts)),
+        apply: async ({ plan, ...round }) => {
+            if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
+            await removeNode({ ...round, plan });
+            if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
+        },
+        abandon: (refusal) => {
+            const guard = refuseEndOfCluster(deleteInRun(node));
+            if (guard !== undefined) throw refusedBy(guard, node.state.host);
+            return resetAlone(node, refusal);
+        },
+    };
+}
+
+/**
+ * A healthy controller first removes the dead ones that were dropped with it: they block it, and the engine does not
+ * start their deletes while it depends on them.
+ */
+function planDelete(node: StoredNode, current: Facts): DeletePlan | LeaveAlone | Refusal {
+    const { run, state } = node;
+    const decide = (facts: Facts): DeletePlan | LeaveAlone | Refusal => {
+        const own = decideDelete(facts);
+        if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(facts.inputs)].join("; ") };
+        return checkRunGuards(deleteInRun(node), { ...facts, isLast: isLastController(facts) }) ?? own;
+    };
+    if (!isHealthyMember(current)) return decide(current);
+    const succession = { ...successionOf(run, current, droppingComponent(node)), lifecycle: state.lifecycle ?? {} };
+    const plan = withoutDead<DeletePlan | LeaveAlone>(
+        current,
+        succession,
+        decide,
+        ({ kind }) => kind !== "leave-alone",
+    );
+    if (!isRefusal(plan) || plan.topic !== "quorum") return plan;
+    const unblocking = run.inFlight.removalsOfMembers(state.clusterId, blockersOf(current));
+    return unblocking.length > 0 ? { ...plan, passesWithOthers: true } : plan;
+}
+
+/** `destroy` declares nothing. It drops all hosts of a control plane that has opted in, with the settings that this node has stored. */
+function droppingComponent({ run, state, inputs }: StoredNode): Component | undefined {
+    const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
+    const isDestroy = run.declarations.nodes().length === 0;
+    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
+    return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
+}
+
+function deleteInRun({ run: { declarations, program }, state: node }: StoredNode): DeleteInRun {
+    // A component without hosts appears only in the manifest.
+    const group = declarations
+        .groups()
+        .find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
+    return {
+        node,
+        declared: declarations.nodes(),
+        successor: declarations.resourceOf(node),
+        isDeletedFirst: declarations.deletedFirst(node) !== undefined,
+        component: (program.droppedBy(node) ?? group)?.prefix,
+    };
+}
+
+/** The last controller is its own helper, and removing it destroys the cluster (safety.md 24). */
+async function destroyCluster(round: Round): Promise<void> {
+    const { host, state } = round.facts;
+    if (host === undefined) return;
+    const operation = hostOperationOf({ ...round, plan: { host } });
+    await refuseWhileVersionsMove(operation);
+    operation.progress.begun = true;
+    await endCluster(operation, () => round.session.run.endedClusters.add(state.clusterId ?? ""));
+}
+
+/**
+ * The program has no credentials for a host that it has dropped, and the stored ones may have been rotated in the same change. If they
+ * fail, this tries those of the node's siblings. They are sent only to a host that shows the stored host key.
+ */
+async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
+    const { hostKey = state.hostKey, ...stored } = inputs.connection;
+    const shared = run.declarations.siblingConnection(inputs);
+    if (shared === undefined || hostKey === undefined || isDeepStrictEqual(shared, stored)) return inputs;
+    const logsIn = async (tried: NodeInputs): Promise<boolean> =>
+        (await optional(probeBriefly(openTarget({ inputs: tried, state }), tried))) !== undefined;
+    const current = withLogin(inputs, shared);
+    if ((await logsIn(inputs)) || !(await logsIn(current))) return inputs;
+    logOf(inputs).line("the stored connection settings no longer work; using those of the program's other nodes");
+    return current;
+}
+
+/** The resource stays in the state, so that the next run resets the host. */
+function notReset(host: string, { what, evidence, advice = "", topic }: Refusal): RefusedError {
+    return new RefusedError({
+        ...{ stage: "resetting", host, topic, what: `the host was not reset: ${what}`, output: evidence.join("\n") },
+        advice: `The node has left the cluster; only the reset of its host remains. ${advice}`,
+    });
+}

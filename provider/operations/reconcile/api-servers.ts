@@ -1,0 +1,77 @@
+import type { HostView } from "../../adapters/host";
+import { apiAccessOf, apiServerOf } from "../../adapters/k0s/api-address";
+import { virtualAddressesOf } from "../../adapters/k0s/network";
+import type { Kube } from "../../adapters/kube";
+import type { Deadline } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
+import { reasonOf } from "../../basics/errors";
+import { API_SERVER_ANNOTATION } from "../../decide/host/names";
+import { serverNames } from "../../decide/plans/stranded";
+import { withPort } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import { kindOf } from "../../model/inputs";
+import { minorsBehind } from "../../model/k0s-version";
+import { DEFAULT_PROFILE } from "../../model/worker-config";
+import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
+import type { Session } from "./session";
+
+/** Adds where the workers' API addresses lead, as the helper controller sees it (safety.md 20). A failed lookup leaves that unknown. */
+export async function withResolvedServers(
+    { cluster: { helper, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
+    facts: ClusterFacts,
+    deadline: Deadline,
+): Promise<ClusterFacts> {
+    if (kindOf(inputs.role) !== "controller") return facts;
+    const external =
+        apiAccessOf(config) === "external" ? `https://${withPort(apiServerOf(config, helper.address))}` : undefined;
+    const urls = facts.nodes.map(({ annotations }) => annotations[API_SERVER_ANNOTATION] ?? external);
+    const resolved = await resolveServers(helper, urls, deadline).catch((error: unknown) => {
+        log.line(`the API servers that workers use could not be looked up: ${reasonOf(error)}`, "quiet");
+        return undefined;
+    });
+    const frozenServers = await readFrozenServers(kube, facts);
+    return { ...facts, virtualAddresses: virtualAddressesOf(config), ...defined({ resolved, frozenServers }) };
+}
+
+/** All profiles of one minor version list the same API servers. */
+async function readFrozenServers(kube: Kube, { nodes, helper }: ClusterFacts): Promise<ClusterFacts["frozenServers"]> {
+    const byVersion = new Map<string, readonly string[]>();
+    const byNode: Record<string, readonly string[]> = {};
+    for (const { name, kubeletVersion: version = "" } of nodes) {
+        if (minorsBehind(version, helper.k0sVersion) <= 0) continue;
+        const servers =
+            byVersion.get(version) ?? (await kube.mke.workerConfig(DEFAULT_PROFILE, version))?.apiServers ?? [];
+        byVersion.set(version, servers);
+        byNode[name] = servers;
+    }
+    return byVersion.size === 0 ? undefined : byNode;
+}
+
+/** Resolves the host names among the URLs on that host. */
+export async function resolveServers(
+    host: HostView,
+    urls: readonly (string | undefined)[],
+    deadline: Deadline,
+): Promise<Record<string, readonly string[]>> {
+    const names = serverNames(urls);
+    if (names.size === 0) return {};
+    const found = await host.resolve([...names.keys()], deadline);
+    const entries = [...names].map(
+        async ([name, port]) => [name, await serving(host, found.get(name) ?? [], port, deadline)] as const,
+    );
+    return Object.fromEntries(await Promise.all(entries));
+}
+
+/** Round-robin DNS may still list removed controllers. If no address responds, the probe proves nothing and all are kept. */
+async function serving(
+    host: HostView,
+    addresses: readonly string[],
+    port: number,
+    deadline: Deadline,
+): Promise<readonly string[]> {
+    if (addresses.length < 2) return addresses;
+    const results = await Promise.all(
+        addresses.map((address) => host.reach(address, port, deadline.within(PROBE_TIMEOUT))),
+    );
+    return results.includes("open") ? addresses.filter((_, index) => results[index] === "open") : addresses;
+}

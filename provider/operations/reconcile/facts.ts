@@ -1,0 +1,172 @@
+/** Gathers everything that a plan is derived from. */
+import { apiAccessOf, externalHostOf } from "../../adapters/k0s/api-address";
+import { openHost } from "../../adapters/ssh/pool";
+import { Deadline } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
+import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import { readCluster } from "../../cluster/cluster-view";
+import { readShared } from "../../cluster/shared-view";
+import { addressOfKnown } from "../../decide/host/known-address";
+import { nodeNameOf, type peerAddressOf } from "../../decide/host/names";
+import type { SilentEtcd, TargetEtcd } from "../../decide/plans/plan";
+import { lifeOfKnown } from "../../decide/state/alive";
+import { tracesOf } from "../../decide/state/dead";
+import { isOtherMachine } from "../../decide/state/identity";
+import type { Facts, Situation } from "../../decide/tasks/facts";
+import type { HeldLock } from "../../lock";
+import { recordsIn } from "../../lock/records";
+import { shareAddress } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import { nodeIps } from "../../model/flags";
+import type { HostFacts, OperationRecord } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { Action } from "../../run/in-flight";
+import { withResolvedServers } from "./api-servers";
+import { followMkeLayout, probePaths } from "./layout";
+import { askTargetEtcd, targetEtcdOf } from "./probe-etcd";
+import { CLUSTER_SECONDS, type Probed, probeHost, probeUnlessDead } from "./probe-host";
+import { withReplacedHosts, withWorkerServers } from "./probe-others";
+import { OwnHelperError } from "./retry-policy";
+import type { Session } from "./session";
+import { briefSeconds, isUnreachable, PROBE_STAGE } from "./target";
+
+/** The lock, or before it is taken, what an interrupted operation left in it. */
+export interface LockFacts {
+    readonly held?: HeldLock;
+    readonly record?: OperationRecord | undefined;
+}
+
+/** Fresh facts, for a change. A member counts as healthy only if its API server shows the held lock (safety.md 9). */
+export async function gatherFacts(session: Session, action: Action, { held, record }: LockFacts = {}): Promise<Facts> {
+    const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
+    const cluster = readCluster(session.cluster, defined({ lease: held?.lease }), deadline)
+        .then((facts) => withResolvedServers(session, facts, deadline))
+        .then((facts) => (action === "remove" ? withWorkerServers : withReplacedHosts)(session, facts));
+    const situation = await situationOf(session, action, cluster, () => probeUnlessDead(session, action, cluster));
+    const facts = factsOf(session, situation);
+    if (held !== undefined) return { ...facts, record: held.found, records: recordsIn(held.lease) };
+    // The first plan of an add goes by the host and the cluster alone.
+    return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
+}
+
+/** Facts for a refresh or a dry run, in which many nodes share one view of the cluster. */
+export async function gatherSharedFacts(session: Session, action?: Action): Promise<Facts> {
+    const { inputs } = session;
+    const cluster = readShared(session.cluster, Deadline.afterSeconds(CLUSTER_SECONDS));
+    const etcd = inputs.role === "worker" ? undefined : askTargetEtcd(session);
+    // A host that accepts the login and then hangs counts as unreachable, because nothing is changed on these facts.
+    const probe = (): Promise<Probed> =>
+        probeHost(session, briefSeconds(inputs)).catch((error: unknown) => {
+            if (error instanceof TimeoutError) return { failure: new ConnectionError(error.details) };
+            throw error;
+        });
+    return factsOf(session, await situationOf(session, action, cluster, probe, etcd));
+}
+
+/** Adds what the program and the run's other operations contribute. */
+export function factsOf(
+    { node, run, inputs, state, isAlone, cluster: { config } }: Session,
+    situation: Situation,
+): Facts {
+    const { clusterId } = situation.cluster.helper;
+    return {
+        ...{
+            ...situation,
+            inputs,
+            state,
+            isAlone,
+            requested: node.inputs,
+            isNew: node.isNew,
+            record: undefined,
+            records: [],
+        },
+        api: { apiAccess: apiAccessOf(config), ...defined({ externalAddress: externalHostOf(config) }) },
+        run: {
+            hasRemovedPredecessor: run.turns.hasRemoved(inputs.owner),
+            clone: situation.host && run.inFlight.cloneOf(situation.host),
+            tokens: run.tokens,
+            departures: run.departures(clusterId),
+            upgrading: run.rolloutOf(clusterId).inProgress(),
+            replacedWorkers: run.program
+                .confirmedReplacements()
+                .filter(
+                    ({ old, deletesFirst }) => old.role === "worker" && old.clusterId === clusterId && !deletesFirst,
+                )
+                .map(({ old }) => old.nodeName),
+            removedFirst: node.removedFirst,
+        },
+    };
+}
+
+async function situationOf(
+    session: Session,
+    action: Action | undefined,
+    view: Promise<ClusterFacts>,
+    probe: () => Promise<Probed>,
+    etcd?: Promise<TargetEtcd | SilentEtcd>,
+): Promise<Situation> {
+    const { inputs, state, target } = session;
+    const [first, cluster] = await Promise.all([probe(), view]);
+    const isReplaced =
+        "failure" in first && !isUnreachable(first.failure) && (await mayHaveNewKey(session, action, cluster));
+    if (isReplaced) {
+        session.log.line("the SSH host key has changed: treating the host as a different machine");
+        target.forgetKey();
+    }
+    const probed = isReplaced ? await probe() : first;
+    if ("failure" in probed) return withoutHost(session, probed.failure, cluster);
+    const { host } = probed;
+    if (!session.isAlone && isHelperItself(host, cluster))
+        throw new OwnHelperError(host.address, cluster.helper.address);
+    // The host may have been renamed or replaced. The node is still the one in the state.
+    const nodeName = state.nodeName ?? nodeNameOf(host, inputs);
+    return {
+        host: action === "add" ? await followMkeLayout(target, { ...session, clusterFacts: cluster }, host) : host,
+        cluster,
+        nodeName,
+        peerAddress: requireAddress(inputs, addressOfKnown(host, inputs, { ...state, nodeName }, cluster)),
+        targetEtcd: await targetEtcdOf(session, host, etcd),
+    };
+}
+
+/** The host key in the state stops binding once its node is dead. A removal also accepts another machine, and leaves it alone (safety.md 4). */
+async function mayHaveNewKey(session: Session, action: Action | undefined, cluster: ClusterFacts): Promise<boolean> {
+    const { inputs, state } = session;
+    if (inputs.connection.hostKey !== undefined) return false;
+    // By member ID, because an interrupted rebuild may have given the address to another member.
+    const { member } = tracesOf(state, cluster);
+    if (lifeOfKnown({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster).life === "dead")
+        return true;
+    if (action !== "remove") return false;
+    const anyKey = openHost(inputs.host, inputs.connection);
+    const probe = (deadline: Deadline): Promise<HostFacts> => anyKey.probe(probePaths(inputs), deadline);
+    const probed = await probeHost({ ...session, probe }, inputs.timeouts.connect);
+    return "host" in probed && isOtherMachine(probed.host, state);
+}
+
+/** Without the host, a plan needs at least the node's name. */
+function withoutHost({ inputs, state }: Session, failure: ConnectionError, cluster: ClusterFacts): Situation {
+    const nodeName = state.nodeName ?? inputs.nodeName;
+    // Not retryable, because another helper would not make the host respond.
+    if (nodeName === undefined)
+        throw isUnreachable(failure) ? new ConnectionError({ ...failure.details, retryable: false }) : failure;
+    return {
+        host: undefined,
+        unreachable: reasonOf(failure),
+        otherHostKey: !isUnreachable(failure),
+        loginRejected: isUnreachable(failure) && !failure.retryable,
+        cluster,
+        nodeName,
+        peerAddress: state.peerAddress ?? nodeIps(inputs)[0] ?? inputs.host,
+    };
+}
+
+function isHelperItself(host: HostFacts, { helper, members }: ClusterFacts): boolean {
+    const helperAddresses = members.filter(({ id }) => id === helper.memberId).flatMap(({ peerHosts }) => peerHosts);
+    return shareAddress(host.addresses, [helper.address, ...helperAddresses]);
+}
+
+function requireAddress({ host }: NodeInputs, found: ReturnType<typeof peerAddressOf>): string {
+    if (found.ok) return found.address;
+    throw new RefusedError({ stage: PROBE_STAGE, host, what: found.why, advice: "Correct `privateAddress`." });
+}

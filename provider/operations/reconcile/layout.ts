@@ -1,0 +1,101 @@
+/** Probes a host at the paths that its node uses, which the program does not have to specify (safety.md 15). */
+import { isDeepStrictEqual } from "node:util";
+import type { HostView, ProbePaths } from "../../adapters/host";
+import type { Deadline } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
+import { RefusedError } from "../../basics/errors";
+import { runningDirectories } from "../../decide/host/directories";
+import { inputsOnHost, withDirectories, withInstallPath } from "../../decide/host/layout";
+import type { MkeDefaults } from "../../decide/mke/node-defaults";
+import { isOtherMachine } from "../../decide/state/identity";
+import { hasK0sData } from "../../decide/state/scenario";
+import { directory, labelValue } from "../../inputs/kubernetes-text";
+import type { Directories, HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { KnownNode } from "../../model/outputs";
+import { readMkeDefaults } from "../../stages/mke/node-defaults";
+import type { Operation } from "../../stages/operation";
+import { commandDeadline } from "../../stages/timing";
+
+/** A node, as far as its host can be probed without a cluster. */
+export interface Target {
+    readonly inputs: NodeInputs;
+    readonly state: KnownNode;
+}
+
+export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbePaths {
+    return { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) };
+}
+
+/** Where to probe first. */
+export function expectedPaths({ inputs, state }: Target): ProbePaths {
+    return probePaths(withDirectories(inputs, ifResettable(state.directories)));
+}
+
+/**
+ * Probes again if `first`, a probe of the expected paths, shows that the node uses others. Once an interrupted removal has deleted
+ * the service, only the state knows its directories.
+ */
+export async function followLayout(
+    target: HostView,
+    node: Target,
+    first: HostFacts,
+    deadline: Deadline,
+): Promise<HostFacts> {
+    const stored = isOtherMachine(first, node.state) ? undefined : node.state.directories;
+    const inputs = withDirectories(node.inputs, ifResettable(runningDirectories(first) ?? stored));
+    const paths = probePaths(first.binary === undefined ? withInstallPath(inputs, first) : inputs);
+    return isDeepStrictEqual(paths, expectedPaths(node)) ? first : target.probe(paths, deadline);
+}
+
+/** For a join only: probes MKE's directories on a host without k0s. A removal must never assume these directories. */
+export async function followMkeLayout(
+    target: HostView,
+    context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,
+    host: HostFacts,
+): Promise<HostFacts> {
+    if (runningDirectories(host) !== undefined) return host;
+    const inputs = inputsOnHost(context.inputs, host);
+    const defaults = await readMkeDefaults({ ...context, inputs });
+    if (defaults === undefined) return host;
+    // Data in the default directory must stay visible to the decision.
+    const found = defined({
+        dataDir: hasK0sData(host) ? undefined : defaults.dataDir,
+        kubeletRootDir: defaults.kubeletRootDir,
+    });
+    requireValid(defaults, { ...inputs, ...found });
+    return Object.keys(found).length === 0
+        ? host
+        : target.probe(probePaths({ ...inputs, ...found }), commandDeadline());
+}
+
+/** A reset empties discovered directories too, so they must satisfy the rules for the inputs. */
+function ifResettable(found: Directories | undefined): Directories | undefined {
+    return found !== undefined && (directory(found.dataDir) ?? rootProblem(found)) === undefined ? found : undefined;
+}
+
+function rootProblem({ dataDir, kubeletRootDir }: Directories): string | undefined {
+    if (kubeletRootDir === undefined) return undefined;
+    return (
+        directory(kubeletRootDir) ??
+        (`${dataDir}/`.startsWith(`${kubeletRootDir}/`) ? "must not contain dataDir" : undefined)
+    );
+}
+
+function requireValid({ kubeletRootDir, kubeletArgs, labels }: MkeDefaults, { host, dataDir }: NodeInputs): void {
+    const spaces = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
+    const checks = [
+        ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", directory(dataDir)],
+        ["spec.kubelet.kubeletRootDir", "kubeletRootDir", rootProblem({ dataDir, kubeletRootDir })],
+        ["spec.kubelet.extraArgs", "installFlags", spaces],
+        ...Object.entries(labels).map(([key, value]) => ["spec.version", `labels["${key}"]`, labelValue(value)]),
+    ];
+    const [field, input, problem] = checks.find(([, , found]) => found !== undefined) ?? [];
+    if (problem === undefined) return;
+    throw new RefusedError({
+        stage: "checking MkeConfig",
+        host,
+        what: `${field} ${problem}`,
+        advice: `Correct MkeConfig (kubectl -n mke edit mkeconfig mke), or override the value with \`${input}\`.`,
+    });
+}

@@ -1,0 +1,62 @@
+import { type Deadline, waitFor } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
+import { reasonOf, RefusedError } from "../../basics/errors";
+import { LoneControllerError } from "../../cluster/no-helper";
+import { type KnownController, mayAbandon, planLoneStart } from "../../decide/plans/lone-controller";
+import { isRefusal } from "../../decide/plans/refusal";
+import type { Machine } from "../../stages/operation";
+import { milestone, stage } from "../../stages/stage";
+import { COMMAND_SECONDS } from "../../stages/timing";
+import type { End } from "./retry-policy";
+import { type Node, withSession } from "./session";
+import { machineOn, openTarget, probeTarget } from "./target";
+import type { Abandon } from "./task";
+
+/**
+ * Handles the only controller while its API is down. k0s is started only if that is proven safe, and without a lock, because the lock
+ * lives in the cluster.
+ */
+export async function startAlone<T>(
+    node: Node,
+    known: KnownController,
+    error: LoneControllerError,
+    abandon: Abandon<T> | undefined,
+): Promise<End<T>> {
+    const target = openTarget(node);
+    const host = await probeTarget(target, node);
+    const plan = planLoneStart(host, known);
+    if (isRefusal(plan)) {
+        const refusal = new RefusedError({
+            ...error.details,
+            what: `${error.details.what}; it is not started: ${plan.what}`,
+            advice: plan.advice ?? error.details.advice,
+            ...defined({ topic: plan.topic }),
+        });
+        if (abandon === undefined || !mayAbandon(node.inputs, plan)) throw refusal;
+        return { done: await abandon(refusal) };
+    }
+    const machine = machineOn(target, node.inputs, host);
+    const first = async (): Promise<undefined> => {
+        if (plan.kind === "start") await startWithoutLock(machine);
+        await waitUntilUsable(machine, node);
+    };
+    return { again: "started-alone", error, first };
+}
+
+const startWithoutLock = milestone("starting k0s", COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {
+    await target.service("enable", "controller", deadline);
+    await target.service("start", "controller", deadline);
+});
+
+const waitUntilUsable = stage(
+    "waiting for k0s",
+    ({ timeouts }) => timeouts.api,
+    async (_: Machine, node: Node, deadline: Deadline) => {
+        const look = (): Promise<{ done: true } | { seen: string }> =>
+            withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
+                if (error instanceof LoneControllerError) return { seen: reasonOf(error) };
+                throw error;
+            });
+        await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, look });
+    },
+);

@@ -1,0 +1,88 @@
+/** Builds what the pipelines work with. */
+import { randomUUID } from "node:crypto";
+import type { HostView } from "../../adapters/host";
+import { machineOf } from "../../adapters/host/machine";
+import { openHost } from "../../adapters/ssh/pool";
+import { defined } from "../../basics/defined";
+import { directoriesToStore, inputsOnHost } from "../../decide/host/layout";
+import { awayIn, mostAway } from "../../decide/state/pool";
+import { hasBegun } from "../../decide/tasks/facts";
+import { withLock } from "../../lock";
+import { shareAddress } from "../../model/addresses";
+import type { HostFacts } from "../../model/host";
+import { kindOf, type PoolInputs } from "../../model/inputs";
+import type { Run } from "../../run/run";
+import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
+import { lockRequest } from "./locks";
+import type { Session } from "./session";
+import type { Round } from "./task";
+
+/** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
+export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
+
+/** A round, and how its node counts towards `maxUnavailable`. */
+export interface PoolRound<P = unknown> extends Round<P> {
+    /** A worker without a pool joins `DEFAULT_POOL`. */
+    readonly isPooled?: boolean;
+    /** The node already holds a slot of its pool. */
+    readonly hasSlot?: true;
+    /** Nodes that this run removes, and that do not count. */
+    readonly departing?: readonly string[];
+}
+
+/** Runs the action while the node holds a slot of its pool, if it has a pool. */
+export function whileAway<T>(round: Omit<PoolRound, "plan">, action: () => Promise<T>): Promise<T> {
+    const { session, facts, isPooled = false, hasSlot, departing = [] } = round;
+    const { role, pool = isPooled && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
+    if (pool === undefined || hasSlot === true) return action();
+    const others = async (): Promise<readonly string[]> =>
+        awayIn(pool.name, await session.cluster.kube.nodes()).filter((name) => !departing.includes(name));
+    const limit = mostAway(pool, facts.nodeName, facts.cluster.nodes);
+    return withLock(lockRequest(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }), action);
+}
+
+/** Starts the node's progress afresh, except for the record of whether it has been changed. */
+export function operationOf(round: Omit<PoolRound, "plan">): Operation {
+    const { session, facts, held } = round;
+    const { node, run, inputs, cluster, log } = session;
+    const { token = "", installedBinary } = facts.state;
+    const { begun, hostChanged, origin } = node.progress;
+    node.progress = { ...newProgress(installedBinary), begun, hostChanged, ...defined({ origin }) };
+    return {
+        ...{ id: randomUUID(), kind: kindOf(inputs.role), inputs, log, cluster, held, token, progress: node.progress },
+        ...{ clusterFacts: facts.cluster, nodeName: facts.nodeName, peerAddress: facts.peerAddress },
+        begunBefore: begun || hasBegun(facts),
+        backups: run.backupsOf(cluster.helperFacts.clusterId),
+        takingTurnToDrain: (action) => withLock(lockRequest(session, { drain: inputs.drain.concurrency }), action),
+        whileAway: (action) => whileAway(round, action),
+        departures: () => run.departures(cluster.helperFacts.clusterId),
+    };
+}
+
+/** The operation on the host that the plan was made for. */
+export function hostOperationOf(
+    round: PoolRound<{ readonly host: HostFacts }>,
+    more?: Partial<Operation>,
+): HostOperation {
+    return onHost({ ...operationOf(round), ...more }, round.session, round.plan.host);
+}
+
+export function onHost(operation: Operation, { target, inputs }: Session, hostFacts: HostFacts): HostOperation {
+    return {
+        ...operation,
+        target: target.onMachine(machineOf(hostFacts)),
+        hostFacts,
+        inputs: inputsOnHost(operation.inputs, hostFacts),
+        directories: directoriesToStore(inputs, hostFacts),
+    };
+}
+
+/** The other controllers that the program can log in to. Each checks that it can reach a new one (safety.md 16). */
+export function controllersOf({ inputs, cluster, clusterFacts }: HostOperation, { silent }: Run): HostView[] {
+    const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const isGone = (host: string): boolean => silent.has(host) && !shareAddress([host], peers);
+    const others = inputs.cluster.controllers.filter(
+        ({ host }) => host !== inputs.host && host !== cluster.helper.address && !isGone(host),
+    );
+    return [cluster.helper, ...others.map(({ host, connection }) => openHost(host, connection))];
+}

@@ -1,0 +1,63 @@
+/** Finds out which cluster the etcd on a node's own host serves (safety.md 2). */
+import type { Etcd } from "../../adapters/etcd";
+import { connectEtcd, ETCD_SERVER } from "../../adapters/etcd/client";
+import type { HostView } from "../../adapters/host";
+import { Deadline } from "../../basics/deadline";
+import { ConnectionError, reasonOf } from "../../basics/errors";
+import { etcdElsewhere } from "../../decide/host/directories";
+import type { SilentEtcd, TargetEtcd } from "../../decide/plans/plan";
+import { isStarting } from "../../decide/state/scenario";
+import type { HostFacts } from "../../model/host";
+import type { Session } from "./session";
+
+/** Milliseconds. An etcd that serves responds at once, and one that hangs never does. */
+const TIMEOUT = 3000;
+
+/** Undefined only if the host provably serves nothing. `early`: the result of a request that was sent along with the probe. */
+export async function targetEtcdOf(
+    session: Session,
+    { data, units: { controller } }: HostFacts,
+    early?: Promise<TargetEtcd | SilentEtcd>,
+): Promise<TargetEtcd | SilentEtcd | undefined> {
+    const { target } = session;
+    const hasData = data.etcdDatabase || etcdElsewhere(data) !== undefined;
+    // etcd keeps running between two starts of a k0s that was killed.
+    if (!hasData || controller === undefined || !isStarting(controller)) return undefined;
+    const first = await early;
+    if (first !== undefined && !("hangs" in first)) return first;
+    const deadline = Deadline.after(TIMEOUT);
+    const answer = await askTargetEtcd(session);
+    if (!("hangs" in answer)) return answer;
+    if (await isPortClosed(target)) return undefined;
+    if (deadline.expired) return answer;
+    // The etcd of another cluster rejects the helper's certificate, but accepts the host's own.
+    const own = await servedBy(() => connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT }));
+    return "hangs" in own && (await isPortClosed(target)) ? undefined : own;
+}
+
+export function askTargetEtcd({ cluster, target }: Session): Promise<TargetEtcd | SilentEtcd> {
+    return servedBy(() => cluster.etcdAt(target, TIMEOUT));
+}
+
+async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | SilentEtcd> {
+    let etcd: Etcd | undefined;
+    try {
+        etcd = await connect();
+        const { clusterId, learner } = await etcd.status();
+        const listed = learner ? undefined : await etcd.members().catch(() => undefined);
+        return { clusterId, memberIds: listed?.members.map(({ id }) => id) };
+    } catch (error) {
+        return { hangs: reasonOf(error) };
+    } finally {
+        etcd?.close();
+    }
+}
+
+async function isPortClosed(target: HostView): Promise<boolean> {
+    try {
+        (await target.connect(ETCD_SERVER.host, ETCD_SERVER.port, Deadline.after(TIMEOUT))).destroy();
+        return false;
+    } catch (error) {
+        return error instanceof ConnectionError && error.refused;
+    }
+}

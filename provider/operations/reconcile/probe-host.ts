@@ -1,0 +1,75 @@
+import { Deadline } from "../../basics/deadline";
+import { ConnectionError, TimeoutError } from "../../basics/errors";
+import { tellingProgress } from "../../basics/progress";
+import { readCluster } from "../../cluster/cluster-view";
+import { hasHeartbeat } from "../../decide/state/alive";
+import { livenessOf, tracesOf } from "../../decide/state/dead";
+import type { ClusterFacts } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+import type { KnownNode } from "../../model/outputs";
+import type { Action } from "../../run/in-flight";
+import type { Session } from "./session";
+import { PROBE_STAGE } from "./target";
+
+export type Probed = { readonly host: HostFacts } | { readonly failure: ConnectionError };
+
+/** Seconds that a run waits for a host that the cluster reports dead: one connection attempt, within these bounds. */
+const DEAD_WAIT = { least: 15, most: 30 };
+/** Seconds for each later attempt, which notices a host that has come back. */
+const RECHECK_SECONDS = 1;
+/** A dial ends up to this many seconds before its deadline, because it pauses between attempts. */
+const LONGEST_PAUSE = 5;
+/** Seconds to read the state of the cluster. */
+export const CLUSTER_SECONDS = 60;
+
+export async function probeHost({ probe, inputs, log }: Session, seconds: number, input?: string): Promise<Probed> {
+    try {
+        const limit = seconds === inputs.timeouts.connect ? "timeouts.connect" : input;
+        return { host: await tellingProgress(log, PROBE_STAGE, Deadline.afterSeconds(seconds, limit), probe) };
+    } catch (error) {
+        if (error instanceof ConnectionError) return { failure: error };
+        throw error;
+    }
+}
+
+/** Waits up to `timeouts.connect`, but only briefly, and once per run, if the cluster confirms that the node is dead. */
+export async function probeUnlessDead(session: Session, action: Action, view: Promise<ClusterFacts>): Promise<Probed> {
+    const { host, timeouts, connection } = session.inputs;
+    const { silent } = session.run;
+    const wait = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT.least), DEAD_WAIT.most);
+    if (session.state.nodeName === undefined || timeouts.connect <= wait) return probeHost(session, timeouts.connect);
+    const end = Deadline.afterSeconds(timeouts.connect);
+    const waitFully = (): Promise<Probed> =>
+        probeHost(session, Math.max(end.remaining / 1000, RECHECK_SECONDS), "timeouts.connect");
+
+    let seconds = Math.max(wait - silent.silentFor(host) / 1000, RECHECK_SECONDS);
+    for (let facts = view; ; seconds = wait) {
+        const askedAt = performance.now();
+        const probed = await probeHost(session, seconds).catch((error: unknown) => {
+            if (error instanceof TimeoutError) return undefined;
+            throw error;
+        });
+        if (probed === undefined || "host" in probed || !probed.failure.retryable) {
+            silent.delete(host);
+            // A timeout after the login means a slow host, not a dead one.
+            return probed ?? waitFully();
+        }
+        const hitDialLimit = (performance.now() - askedAt) / 1000 < seconds - LONGEST_PAUSE;
+        if (hitDialLimit) return probed;
+        silent.add(host, askedAt);
+        const verdict = verdictOn(session.state, action, await facts);
+        if (verdict === "dead") return probed;
+        if (verdict === "wait" || end.remaining <= wait * 1000) return waitFully();
+        facts = readCluster(session.cluster, {}, Deadline.afterSeconds(CLUSTER_SECONDS));
+        await facts;
+    }
+}
+
+/** The cluster cannot confirm the death of a node that has not joined yet. */
+function verdictOn(known: KnownNode, action: Action, cluster: ClusterFacts): "dead" | "dying" | "wait" {
+    const { node, member } = tracesOf(known, cluster);
+    if (node === undefined && member === undefined) return action === "remove" ? "dead" : "wait";
+    if (livenessOf(known, cluster).life === "dead") return "dead";
+    const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";
+    return isUp ? "wait" : "dying";
+}

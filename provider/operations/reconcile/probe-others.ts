@@ -1,0 +1,95 @@
+/** What the hosts of other nodes add to the facts of a controller's operation. */
+import { openHost } from "../../adapters/ssh/pool";
+import { Deadline } from "../../basics/deadline";
+import { defined } from "../../basics/defined";
+import { optional } from "../../basics/optional";
+import { Queue } from "../../basics/queue";
+import { shortList } from "../../basics/text";
+import { OWNER_ANNOTATION } from "../../decide/host/names";
+import { serverInUse } from "../../decide/plans/stranded";
+import { hasHeartbeat } from "../../decide/state/alive";
+import { isErasedHostOf } from "../../decide/state/dead";
+import { shareAddress } from "../../model/addresses";
+import type { Bag } from "../../model/bag";
+import type { ClusterFacts, WorkerServer } from "../../model/cluster";
+import { inputsOf } from "../../state/outputs";
+import { resolveServers } from "./api-servers";
+import { checkedDependents, openDependent } from "./dependents";
+import { expectedPaths } from "./layout";
+import type { Session } from "./session";
+import { openTarget, probeBriefly } from "./target";
+
+/** Short, because only a host that responds proves anything. */
+const PROBE_SECONDS = 5;
+const WORKERS = { concurrency: 32, totalSeconds: 60, timeout: 10_000 };
+
+/** Finds the broken nodes that can never recover, because their hosts were erased or replaced (safety.md 25). */
+export async function withReplacedHosts(session: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
+    if (session.inputs.role === "worker") return cluster;
+    const [erasedMembers] = await Promise.all([
+        findErasedMembers(session, cluster),
+        noteWorkerMachines(session, cluster),
+    ]);
+    return erasedMembers.length === 0 ? cluster : { ...cluster, erasedMembers };
+}
+
+/** The unhealthy members whose listed host no longer has k0s. */
+async function findErasedMembers({ inputs, run }: Session, { members }: ClusterFacts): Promise<bigint[]> {
+    const others = members.filter(({ peerHosts }) => !shareAddress(peerHosts, [inputs.host]));
+    const unhealthy = others.filter(({ health }) => health !== "healthy");
+    if (unhealthy.length === 0) return [];
+    const healthy = others.filter(({ health }) => health === "healthy").flatMap(({ peerHosts }) => peerHosts);
+    const probes = inputs.cluster.controllers
+        .filter(({ host }) => !shareAddress([host], [inputs.host, ...healthy]) && !run.silent.has(host))
+        .map(({ host, connection }) => optional(probeBriefly(openHost(host, connection), inputs, PROBE_SECONDS)));
+    const hosts = await Promise.all(probes);
+    return unhealthy.filter((member) => hosts.some((host) => host && isErasedHostOf(member, host))).map(({ id }) => id);
+}
+
+/** The engine shows a worker's replacement only after the controllers are done, but its NotReady Node must not block them. */
+async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
+    const owners = new Set(nodes.filter(({ ready }) => !ready).map(({ annotations }) => annotations[OWNER_ANNOTATION]));
+    const workers = run.dependents.of(inputs.owner).filter(({ kind, owner }) => kind === "worker" && owners.has(owner));
+    const probes = checkedDependents(workers, inputs).map(async (worker) => {
+        const isKnown = run.declarations.resourceOf(worker)?.machineId !== undefined || run.silent.has(worker.host);
+        const machine = isKnown ? undefined : await openDependent(worker, PROBE_SECONDS);
+        if (machine === undefined) return;
+        if ("skipped" in machine) run.silent.add(worker.host, performance.now());
+        else run.declarations.reached("worker", worker.owner, machine.hostFacts.machineId);
+    });
+    await Promise.all(probes);
+}
+
+/**
+ * For the removal of a controller: reads from each running worker of this stack which API server its kubelet uses now
+ * (safety.md 20). For all other workers, the Node's annotation decides.
+ */
+export async function withWorkerServers({ inputs, run, log }: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
+    if (inputs.role === "worker" || inputs.allowStrandedWorkers) return cluster;
+    const deadline = Deadline.afterSeconds(WORKERS.totalSeconds);
+    const queue = new Queue(WORKERS.concurrency);
+    const workerServers: Record<string, WorkerServer> = {};
+    const failed: string[] = [];
+    const probes = cluster.nodes.map(async (node) => {
+        const state = run.workerOn(cluster.helper.clusterId, node.machineId);
+        if (state?.["nodeName"] !== node.name || !hasHeartbeat(node, cluster)) return;
+        const server = await queue.run(() => optional(serverOfWorker(state, deadline.within(WORKERS.timeout))));
+        if (server === undefined) failed.push(node.name);
+        else workerServers[node.name] = server;
+    });
+    await Promise.all(probes);
+    if (failed.length > 0)
+        log.line(`could not read the API address on ${shortList(failed)}; using the Node annotation`);
+    return { ...cluster, workerServers };
+}
+
+async function serverOfWorker(state: Bag, deadline: Deadline): Promise<WorkerServer | undefined> {
+    if (deadline.expired) return undefined;
+    const worker = { inputs: inputsOf(state), state };
+    const host = openTarget(worker);
+    const facts = await host.probe(expectedPaths(worker), deadline);
+    const url = facts.machineId === state["machineId"] ? serverInUse(facts) : undefined;
+    if (url === undefined) return undefined;
+    const [addresses] = Object.values(await resolveServers(host, [url], deadline));
+    return { url, ...defined({ addresses }) };
+}

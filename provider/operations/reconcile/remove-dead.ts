@@ -1,0 +1,78 @@
+/** Dead nodes that the program has dropped, and that must leave before another operation can proceed (safety.md 25). */
+import type { RemovePlan } from "../../decide/plans/plan";
+import type { Succession } from "../../decide/plans/predecessors";
+import { tracesOf } from "../../decide/state/dead";
+import type { Facts } from "../../decide/tasks/facts";
+import { decideDeadRemoval } from "../../decide/tasks/remove";
+import { addressesOf } from "../../model/addresses";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import type { DepartingNode } from "../../model/intent";
+import { namedUnreachable } from "../../run/permissions";
+import type { Component } from "../../run/program";
+import type { Run } from "../../run/run";
+import { proveDead } from "../../stages/checks/prove-dead";
+import { removeNode } from "./remove-node";
+import { type DeadNode, newNode } from "./session";
+import type { Task } from "./task";
+
+/** What the program has given up, from the point of view of this node. */
+export function successionOf(
+    run: Run,
+    { inputs, host, cluster, records }: Facts,
+    component: Component | undefined = run.program.componentOf(inputs.owner),
+): Succession {
+    const { program } = run;
+    const { owner } = inputs;
+    return {
+        ...{ kind: kindOf(inputs.role), owner, records, named: namedUnreachable() },
+        lifecycle: program.lifecycleOf(owner),
+        isPermitted: permits(inputs),
+        ...(component && {
+            component: {
+                ...component,
+                isPermitted: permits(component.settings),
+                hostsInRun: program.hostsInRun(component),
+            },
+        }),
+        replaced: program
+            .replacementsBeside(inputs, cluster.helper.clusterId)
+            .map(({ old }) => ({ node: old, isPermitted: permits(run.removalInputs(old)) })),
+        kept: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
+    };
+}
+
+function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {
+    return onUnreachable === "remove-from-cluster";
+}
+
+/** Uses the dead node's stored inputs if the engine has shown them, and otherwise those of the node that it blocks. */
+export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: DepartingNode): DeadNode {
+    const { clusterId, caFingerprint } = cluster.helper;
+    const stored = run.program.replacementsBeside(inputs, clusterId).find(({ old }) => old === dead)?.old;
+    const { hostKey: _, ...connection } = inputs.connection;
+    const { nodeName: _name, privateAddress: _address, ...shared } = inputs;
+    const hasKubelet = inputs.role === "controller" && tracesOf(dead, cluster).node !== undefined;
+    const own: NodeInputs = stored
+        ? run.removalInputs(stored)
+        : {
+              ...shared,
+              connection,
+              role: hasKubelet ? "controller+worker" : inputs.role,
+              owner: dead.owner,
+              host: dead.host,
+          };
+    const permitted = { ...own, cluster: inputs.cluster, onUnreachable: "remove-from-cluster" } as const;
+    return newNode(run, permitted, { ...dead, clusterId, caFingerprint });
+}
+
+/** An ordinary removal with its own record, so either the blocked operation or the engine's delete finishes it after an interruption. */
+export function removalOfDead({ state }: DeadNode): Task<RemovePlan, void> {
+    return {
+        action: "remove",
+        plan: (facts) => decideDeadRemoval(facts, state),
+        apply: async (round) => {
+            await proveDead(round.session, state, round.facts.cluster);
+            await removeNode(round, { presumedDead: state });
+        },
+    };
+}

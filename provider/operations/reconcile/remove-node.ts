@@ -1,0 +1,25 @@
+import type { RemovePlan } from "../../decide/plans/plan";
+import type { KnownNode } from "../../model/outputs";
+import { removeController } from "../../pipelines/remove-controller";
+import { removeWorker } from "../../pipelines/remove-worker";
+import { requireResettable } from "../../stages/service/reset-scope";
+import { onHost, operationOf, type PoolRound } from "./operation";
+
+/** Runs the removal pipeline, for a delete, a rebuild or a dead node. */
+export async function removeNode(
+    round: PoolRound<RemovePlan>,
+    {
+        recordAs = "remove",
+        presumedDead,
+    }: { readonly recordAs?: "remove" | "rebuild"; readonly presumedDead?: KnownNode } = {},
+): Promise<void> {
+    const { session, facts, plan } = round;
+    plan.notes.forEach((note) => session.log.line(note, "quiet"));
+    const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
+    const operation = { ...operationOf(round), isRepair, presumedDead };
+    const host = plan.touchesHost ? facts.host && onHost(operation, session, facts.host) : undefined;
+    if (host !== undefined && plan.steps.machine !== "none") await requireResettable(host);
+    operation.progress.begun = true;
+    const removal = { ...plan, host, recordAs };
+    await (operation.kind === "worker" ? removeWorker(operation, removal) : removeController(operation, removal));
+}

@@ -1,0 +1,104 @@
+import { ApiError, ConnectionError, LockError, MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import type { Log } from "../../basics/log";
+import type { Refusal } from "../../decide/plans/refusal";
+import type { Progress } from "../../stages/operation";
+import type { DeadNode, Purpose } from "./session";
+import { PROBE_STAGE } from "./target";
+
+interface RetryPolicy {
+    readonly times: Readonly<Record<Purpose, number>>;
+    /** The log line. */
+    readonly message?: (why: string) => string;
+}
+
+const ONCE = { change: 1, read: 1 };
+/** For waits on other operations of this process, which have their own deadlines. */
+const ALWAYS = { change: Infinity, read: Infinity };
+
+const lookingAgain = (why: string): string => `looking for a controller again: ${why}`;
+
+const RETRY_POLICIES = {
+    /** The helper is the node itself under another address. */
+    "helper-is-target": { times: ONCE },
+    /** The helper stopped responding. A change may lose several while it waits for its turn. */
+    "helper-lost": { times: { change: 3, read: 1 }, message: lookingAgain },
+    /** This run has removed the helper, or tried to. */
+    "helper-removed": { times: ALWAYS, message: lookingAgain },
+    /** No controller can help while this run is removing some. */
+    "helpers-leaving": { times: ALWAYS },
+    /** The only candidate is joining in this run, which rarely takes these two minutes. */
+    "helper-joins": { times: { change: 24, read: 1 }, message: lookingAgain },
+    /** The helper is already upgraded. Each controller is passed over at most once. */
+    "helper-newer": { times: ALWAYS },
+    /** The program has dropped the only usable controllers and changed the credentials at once. */
+    "stored-login": { times: ONCE },
+    /** The node is the only controller, and had to be started. */
+    "started-alone": { times: ONCE },
+    /** Other operations of this run come first, and may change the plan. */
+    "others-first": { times: ALWAYS },
+    /** The plan was refused under the lock because of what this run changed meanwhile. */
+    "others-changed": {
+        times: ALWAYS,
+        message: () => "planning again, because this run has changed the cluster's workers",
+    },
+} satisfies Record<string, RetryPolicy>;
+
+export interface Again {
+    readonly again: keyof typeof RETRY_POLICIES;
+    /** The node's own address that was found among the helpers. Retries are counted per address. */
+    readonly of?: string;
+    /** Runs before the next round, without a lock or a connection. It may return the reason to log. */
+    readonly first?: () => Promise<MkeError | undefined>;
+    /** Thrown once the retries are used up. */
+    readonly error?: MkeError;
+}
+
+/** How a round ends. */
+export type End<T> =
+    { readonly done: T } | { readonly refused: Refusal } | Again | { readonly removeFirst: readonly DeadNode[] };
+
+/** Counts the retries of one operation. */
+export class Retries {
+    /** Addresses under which the node was found among its own helpers. */
+    readonly ownAddresses: string[] = [];
+    private readonly counts = new Map<string, number>();
+
+    constructor(
+        private readonly purpose: Purpose,
+        private readonly log: Log,
+    ) {}
+
+    /** Returns when the next round may start, and throws if there are no retries left. */
+    async wait({ again, of = "", first, error }: Again): Promise<void> {
+        const { times, message }: RetryPolicy = RETRY_POLICIES[again];
+        const count = (this.counts.get(again + of) ?? 0) + 1;
+        this.counts.set(again + of, count);
+        if (error !== undefined && count > times[this.purpose]) throw error;
+        const why = (await first?.()) ?? error;
+        if (message !== undefined) this.log.line(message(why === undefined ? "" : reasonOf(why)));
+        if (again === "helper-is-target") this.ownAddresses.push(of);
+    }
+}
+
+/** The helper turned out to be the node itself, which the program lists under another address. */
+export class OwnHelperError extends RefusedError {
+    constructor(
+        host: string,
+        readonly helper: string,
+    ) {
+        const advice = "Name another controller of the cluster in `cluster.controllers`.";
+        super({ stage: PROBE_STAGE, host, what: `${helper} in cluster.controllers is this same machine`, advice });
+    }
+}
+
+/** Rethrows the error of a round, unless another helper may succeed: nothing was changed yet, or the change can be resumed. */
+export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): Again {
+    if (error instanceof OwnHelperError) return { again: "helper-is-target", of: error.helper, error };
+    if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
+    if (begun && !(isResumable === true && isConnectionLost(error))) throw error;
+    return { again: isHelperRemoved ? "helper-removed" : "helper-lost", error };
+}
+
+export function isConnectionLost(error: unknown): boolean {
+    return (error instanceof ConnectionError || error instanceof ApiError) && error.retryable;
+}

@@ -1,0 +1,61 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Log } from "../../basics/log";
+import type { VerdictReport } from "../../decide/state/etcd-verdict";
+import { MATRIX } from "../../decide/tables/matrix";
+import type { Scenario } from "../../decide/tables/matrix-steps";
+import type { Facts, Plan } from "../../decide/tasks/facts";
+import type { NodeInputs } from "../../model/inputs";
+
+/** A normal join or leave passes through states that last up to 15 s (observed.md). Never longer than `timeouts.ready`. */
+const TRANSIENT_SECONDS = 30;
+const POLL_INTERVAL = 1000;
+/** An operation that got the lock within this many milliseconds has not waited for another one. */
+const SOON = 5000;
+
+/** What a plan or a refusal may report about a transient state. */
+export interface Transient extends Pick<Plan, "lookAgain" | "lookAgainFor"> {
+    readonly drift?: readonly string[];
+    readonly what?: string;
+    readonly scenario?: Scenario | undefined;
+    readonly verdict?: VerdictReport | undefined;
+}
+
+export interface Settled<P> {
+    readonly facts: Facts;
+    readonly plan: P;
+    readonly outlasted?: Outlasted;
+}
+
+/** A state that looked transient, and still existed when the wait ended. */
+export interface Outlasted {
+    readonly what: string;
+    readonly at: number;
+}
+
+/** Gathers and plans until the facts no longer look transient. A state that has just outlasted the `earlier` wait is not waited for again. */
+export async function settled<P extends Transient>(
+    { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },
+    gather: () => Promise<Facts>,
+    decide: (facts: Facts) => P,
+    earlier?: Outlasted,
+): Promise<Settled<P>> {
+    const started = performance.now();
+    for (let isFirst = true; ; isFirst = false) {
+        const facts = await gather();
+        const plan = decide(facts);
+        if (!plan.lookAgain) return { facts, plan };
+        const seconds = Math.min(plan.lookAgainFor ?? TRANSIENT_SECONDS, timeouts.ready);
+        const [what, at] = [describe(plan), performance.now()];
+        const hasOutlasted = earlier?.what === what && started - earlier.at < SOON;
+        if (hasOutlasted || at - started >= seconds * 1000) return { facts, plan, outlasted: { what, at } };
+        if (isFirst) log.line(`possibly transient, retrying for up to ${seconds} s: ${what}`);
+        await sleep(POLL_INTERVAL);
+    }
+}
+
+function describe({ drift = [], what, scenario, verdict }: Transient): string {
+    if (what !== undefined) return what;
+    if (drift.length > 0) return drift.join("; ");
+    if (verdict?.passing === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
+    return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
+}

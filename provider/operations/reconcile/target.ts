@@ -1,0 +1,65 @@
+/** Access to a node's own host, which needs no cluster. */
+import type { HostView } from "../../adapters/host";
+import { machineOf } from "../../adapters/host/machine";
+import { openHost } from "../../adapters/ssh/pool";
+import { Deadline } from "../../basics/deadline";
+import { ConnectionError, HostKeyError } from "../../basics/errors";
+import { type Log, prefixedLog } from "../../basics/log";
+import { tellingProgress } from "../../basics/progress";
+import { inputsOnHost } from "../../decide/host/layout";
+import type { HostFacts } from "../../model/host";
+import { kindOf, type NodeInputs } from "../../model/inputs";
+import { type Machine, newProgress } from "../../stages/operation";
+import { resourceName } from "../../state/outputs";
+import { expectedPaths, followLayout, probePaths, type Target } from "./layout";
+
+/** A refresh does not wait for a host that is down, as a create waits for one that boots. */
+const BRIEF_SECONDS = 20;
+
+export const PROBE_STAGE = "probing the host";
+
+/** Unless the program specifies a host key, the host must show the one in the state. */
+export function openTarget({ inputs: { host, connection }, state }: Target): HostView {
+    return openHost(host, connection, connection.hostKey === undefined ? state.hostKey : undefined);
+}
+
+/** Probes the directories that the node uses. By default, it waits as long as a machine may take to boot. */
+export function probeTarget(
+    target: HostView,
+    node: Target,
+    seconds = node.inputs.timeouts.connect,
+): Promise<HostFacts> {
+    const probe = async (deadline: Deadline): Promise<HostFacts> =>
+        followLayout(target, node, await target.probe(expectedPaths(node), deadline), deadline);
+    return tellingProgress(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
+}
+
+/** Probes the directories in `inputs`, silently. */
+export function probeBriefly(host: HostView, inputs: NodeInputs, seconds = briefSeconds(inputs)): Promise<HostFacts> {
+    return host.probe(probePaths(inputs), Deadline.afterSeconds(seconds));
+}
+
+export function briefSeconds({ timeouts }: NodeInputs): number {
+    return Math.min(timeouts.connect, BRIEF_SECONDS);
+}
+
+/** The subject of stages that touch only the host. Its commands fail if another machine responds. */
+export function machineOn(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): Machine {
+    return {
+        kind: kindOf(inputs.role),
+        inputs: inputsOnHost(inputs, hostFacts),
+        log: logOf(inputs),
+        progress: newProgress(),
+        target: target.onMachine(machineOf(hostFacts)),
+        hostFacts,
+    };
+}
+
+export function logOf(inputs: NodeInputs): Log {
+    return prefixedLog(resourceName(inputs));
+}
+
+/** A host with another key has responded, so it does not count as unreachable (safety.md 4). */
+export function isUnreachable(error: unknown): error is ConnectionError {
+    return error instanceof ConnectionError && !(error instanceof HostKeyError);
+}

@@ -1,0 +1,97 @@
+/** An update without an upgrade. */
+import { ConnectionError, reasonOf } from "../../basics/errors";
+import type { AddOnHost } from "../../decide/tasks/add";
+import { settingsBefore } from "../../decide/tasks/changes";
+import { withLogins } from "../../inputs/controllers";
+import type { Origin } from "../../model/host";
+import type { GivenInputs, NodeInputs } from "../../model/inputs";
+import type { Run } from "../../run/run";
+import type { HostOperation } from "../../stages/operation";
+import { isStoredOnly } from "../../state/diff";
+import { FAILED_UPDATE, storingDrift } from "../../state/failed-update";
+import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
+import { type Joined, joinTask } from "../create/join";
+import { Prefetch } from "../create/prefetch";
+import { foundHalfMade, foundIn, keyToKnow } from "../found";
+import { reconcile } from "../reconcile/loop";
+import { newNode } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
+import { editOf, type Repaired, type RepairPlan, repairTask } from "./repair";
+
+export interface UpdateRequest {
+    readonly run: Run;
+    readonly id: string;
+    readonly olds: NodeOutputs;
+    readonly given: GivenInputs;
+}
+
+export interface Updated {
+    readonly outs: NodeOutputs;
+    /** Set if the update joined, adopted or rebuilt the node. */
+    readonly made?: Origin | undefined;
+}
+
+export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
+    const { run, id, olds, given } = request;
+    const news = withLogins(given);
+    const isJoining = olds.status === "joining";
+    const node = newNode(run, isJoining ? run.program.withRoomToReplace(news) : news, olds);
+    const failed = (operation: HostOperation, error: unknown): InitFailure =>
+        new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
+    // Settings that a later removal needs must reach the state, even if nothing can be done for the node.
+    const abandon = (cause: unknown): undefined => {
+        if (!changesOnlyStored(olds, news)) throw cause;
+        logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
+    };
+    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | undefined> => {
+        const options = { failed, prefetch, given: settingsBefore(editOf(olds, node.inputs)) };
+        if (isJoining)
+            return (await reconcile<AddOnHost, Joined | undefined>(node, { ...joinTask(run, options), abandon }))
+                ?.found;
+        const result = await reconcile<RepairPlan, Repaired | undefined>(node, {
+            ...repairTask(node, options),
+            abandon,
+        });
+        if (result === undefined || !("renamed" in result)) return result;
+        const renamed = { ...node, state: result.renamed };
+        return (
+            await run.inFlight.track(renamed, "add", () =>
+                reconcile(renamed, joinTask(run, { failed, isRepair: true })),
+            )
+        ).found;
+    };
+    const found = await run.inFlight
+        .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, converge))
+        .catch(ifStillUnreachable(olds, abandon))
+        .catch((error: unknown) => {
+            // With any other status, the state already calls for another update.
+            const isNew = olds.status === "ready" && node.progress.hostChanged;
+            throw isNew ? storingDrift(error, { id, given, outs: olds, drift: FAILED_UPDATE }) : error;
+        });
+    if (found === undefined) return storeInputs(request);
+    return { outs: outputsOf(given, { ...found, origin: found.origin ?? olds.origin }), made: found.origin };
+}
+
+/** Stores the inputs without contacting the host or the cluster. */
+export function storeInputs({ olds, given }: UpdateRequest): Updated {
+    const outs = outputsOf(given, { ...foundIn(olds), hostKey: keyToKnow(withLogins(given), olds.hostKey) });
+    const { lifecycle: _, ...withoutLifecycle } = outs;
+    // A controller's output mirrors its record in the cluster, which was not written.
+    return { outs: given.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
+}
+
+export function changesOnlyStored(olds: NodeOutputs, news: NodeInputs): boolean {
+    const { changed } = editOf(olds, news);
+    return changed.length > 0 && isStoredOnly(changed);
+}
+
+/** An error handler that runs `fallback` if a connection fails for a node that the state already lists as unreachable. */
+export function ifStillUnreachable<T>(
+    { status }: NodeOutputs,
+    fallback: (error: ConnectionError) => T,
+): (error: unknown) => T {
+    return (error) => {
+        if (error instanceof ConnectionError && error.retryable && status === "unreachable") return fallback(error);
+        throw error;
+    };
+}

@@ -1,0 +1,47 @@
+import { openHost } from "../../adapters/ssh/pool";
+import { Deadline } from "../../basics/deadline";
+import { silentLog } from "../../basics/log";
+import { optional } from "../../basics/optional";
+import { connectCluster } from "../../cluster/helper";
+import { withLogins } from "../../inputs/controllers";
+import { shareAddress } from "../../model/addresses";
+import type { GivenInputs, NodeInputs } from "../../model/inputs";
+import { otherClusterError } from "../../model/refusals";
+import { upgradeTarget } from "../../model/upgrade";
+import type { Run } from "../../run/run";
+import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { briefSeconds } from "../reconcile/target";
+import { retireOldControllers } from "../upgrade/retire-controllers";
+import { needsUpgrade, reportVersion, updateWithUpgrade } from "../upgrade/rolling-upgrade";
+import { changesOnlyStored, storeInputs, type Updated, updateOnHost } from "./on-host";
+
+/** Finishes an interrupted join, repairs drift, applies changed inputs and upgrades. It plans afresh, so stale drift changes nothing. */
+export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
+    const inputs = withLogins(given);
+    await requireSameCluster(olds, inputs);
+    const upgrades = needsUpgrade(olds, given);
+    if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
+    const apply = upgrades ? updateWithUpgrade : onlyStores(olds, inputs) ? storeInputs : updateOnHost;
+    const updated = await apply({ run, id, olds, given });
+    return { ...updated, outs: reportVersion(updated.outs) };
+}
+
+function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
+    // The opt-in may be removed in the middle of a rollout, which only the cluster can tell.
+    if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
+    return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStored(olds, news);
+}
+
+/**
+ * Refuses an update whose new controllers serve another cluster (safety.md 1). The update itself would skip them, find the old
+ * cluster through the state, and store a list that no later run can use. If none responds, the update reports that.
+ */
+export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
+    const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
+    if (olds.clusterId === undefined || shareAddress(hostsOf(inputs), hostsOf(inputsOf(olds)))) return;
+    const request = { candidates: inputs.cluster.controllers, target: undefined, pins: {}, openHost, log: silentLog };
+    const listed = await optional(connectCluster(request, Deadline.afterSeconds(briefSeconds(inputs))));
+    listed?.close();
+    const clusterId = listed?.helperFacts.clusterId ?? olds.clusterId;
+    if (clusterId !== olds.clusterId) throw otherClusterError(olds, clusterId);
+}

@@ -1,0 +1,49 @@
+import { RefusedError } from "../../basics/errors";
+import { shareAddress } from "../../model/addresses";
+import type { NodeInputs } from "../../model/inputs";
+import { minorsBehind } from "../../model/k0s-version";
+import { upgradeTarget } from "../../model/upgrade";
+import type { Replacement } from "../../run/program";
+import type { Run } from "../../run/run";
+import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { remove } from "../delete/delete";
+import { logOf } from "../reconcile/target";
+
+/**
+ * A kubelet must not be a minor version ahead of any API server, but Pulumi deletes last. So a worker first runs the deletes of the older
+ * controllers that this run has replaced. Pulumi's own deletes then find nothing left to do (safety.md 26).
+ */
+export async function retireOldControllers(run: Run, worker: NodeInputs): Promise<void> {
+    const target = upgradeTarget(worker);
+    if (worker.role !== "worker" || target === undefined) return;
+    const listed = worker.cluster.controllers.map(({ host }) => host);
+    const isInTheWay = ({ old, host, deletesFirst }: Replacement): boolean =>
+        old.role !== "worker" &&
+        !deletesFirst &&
+        shareAddress([host], listed) &&
+        minorsBehind(old.k0sVersion ?? target, target) > 0;
+    const olds = run.program
+        .confirmedReplacements()
+        .filter(isInTheWay)
+        .map(({ old }) => old);
+    const isRemovable = (old: NodeOutputs): boolean =>
+        old.lifecycle?.retainOnDelete !== true && run.declarations.resourceOf(old)?.progress === "joined";
+    const [first] = olds;
+    if (first === undefined || !olds.every(isRemovable)) return;
+    await run.rolloutOf(first.clusterId).retireOnce(() => removeAll(run, olds));
+}
+
+/** After a refusal the workers stay on the old version: failing them would keep Pulumi from reaching the deletes that may lift it. */
+async function removeAll(run: Run, olds: readonly NodeOutputs[]): Promise<void> {
+    for (const old of olds.filter((one) => !run.inFlight.hasRemoved(one.host))) {
+        const log = logOf(inputsOf(old));
+        log.line(`removing ${old.host} now, because the workers must not be newer than its API server`, "quiet");
+        try {
+            await remove(run, old);
+        } catch (error) {
+            if (!(error instanceof RefusedError)) throw error;
+            log.line(`warning: ${old.host} cannot be removed before the workers: ${error.details.what}`, "quiet");
+            return;
+        }
+    }
+}

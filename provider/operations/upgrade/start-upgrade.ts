@@ -1,0 +1,75 @@
+/** What the first controller at a new version does for the whole cluster, whether it is upgraded or joins. */
+import { prefixedLog } from "../../basics/log";
+import { Queue } from "../../basics/queue";
+import { pendingUpgrade, type Skipped } from "../../decide/plans/dependents";
+import { refuseLateRemovals } from "../../decide/plans/late-removals";
+import { refusedBy } from "../../decide/plans/refusal";
+import { upgradeByJoin } from "../../decide/plans/upgrade-by-join";
+import type { ClusterFacts } from "../../model/cluster";
+import { bundlesOf } from "../../model/image-bundles";
+import type { DeclaredDependent } from "../../model/intent";
+import { upgradeTarget } from "../../model/upgrade";
+import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
+import { resourceName } from "../../state/outputs";
+import { checkedDependents, inputsOfDependent, openDependent } from "../reconcile/dependents";
+import { hostOperationOf } from "../reconcile/operation";
+import type { Session } from "../reconcile/session";
+import type { Round } from "../reconcile/task";
+
+const PARALLEL_PROBES = 64;
+
+const BUNDLES_ARE_LATE =
+    "warning: its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
+
+/** The nodes that this controller prepares. Fails if the run could not upgrade the workers. */
+export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
+    const { run, inputs } = session;
+    const workers = run.dependents.of(inputs.owner).filter(({ kind }) => kind === "worker");
+    const workerTargets = checkedDependents(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
+    const component = run.program.componentOf(inputs.owner);
+    const refusal = component && refuseLateRemovals(component, workerTargets, cluster);
+    if (refusal !== undefined) throw refusedBy(refusal, inputs.host);
+    return dependentUpgrades(session);
+}
+
+/** Runs before the lock, and does nothing unless this join starts an upgrade (safety.md 28). */
+export async function prepareUpgradeByJoin(round: Round): Promise<void> {
+    const { session, facts } = round;
+    const upgrade = upgradeByJoin(facts.inputs, facts.cluster);
+    if (upgrade?.isFirst !== true || facts.host === undefined) return;
+    // Staging on other hosts does not count as progress of this node.
+    const operation = hostOperationOf({
+        ...round,
+        session: { ...session, node: { ...session.node } },
+        plan: { host: facts.host },
+    });
+    await prepareDependents(operation, upgrade, await dependentsToUpgrade(session, facts.cluster));
+}
+
+/** The dependents that are due for an upgrade. Warns about those that cannot be prepared. */
+async function dependentUpgrades(session: Session): Promise<DependentUpgrade[]> {
+    const queue = new Queue(PARALLEL_PROBES);
+    const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
+        const upgrade = await queue.run(() => upgradeOf(dependent, session));
+        if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
+        const log = prefixedLog(resourceName({ owner: dependent.owner }));
+        warnNotPrepared(log, upgrade.skipped);
+        const inputs = inputsOfDependent(dependent, session.inputs);
+        if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.line(BUNDLES_ARE_LATE, "quiet");
+        return [];
+    });
+    return (await Promise.all(upgrades)).flat();
+}
+
+async function upgradeOf(
+    dependent: DeclaredDependent,
+    session: Session,
+): Promise<DependentUpgrade | Skipped | undefined> {
+    const inputs = inputsOfDependent(dependent, session.inputs);
+    if ("skipped" in inputs) return inputs;
+    if (upgradeTarget(inputs) === undefined) return undefined;
+    const machine = await openDependent(inputs);
+    if ("skipped" in machine) return machine;
+    const pending = pendingUpgrade(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
+    return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };
+}

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { ConnectionError } from "../../provider/basics/errors";
+import type { Situation } from "../../provider/decide/tasks/facts";
+import type { HostFacts } from "../../provider/model/host";
+import { gatherSharedFacts } from "../../provider/operations/reconcile/facts";
+import { newNode, openSession } from "../../provider/operations/reconcile/session";
+import { Run } from "../../provider/run/run";
+import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import type { NodeKind } from "../../provider/model/inputs";
+import { World } from "../scenes/matrix/world";
+import { newRun } from "../world/support/provider";
+
+const BRIDGE = "172.17.0.1";
+const off = new ConnectionError({ stage: "connecting", host: "node.example", what: "no connection to port 22" });
+
+for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind[]) {
+    describe(`the address that a look takes a ${kind} to have`, () => {
+        let world: World;
+        let own: string;
+        let outs: NodeOutputs;
+
+        before(async () => {
+            newRun();
+            world = await World.make(kind, 20);
+            await world.adopt();
+            own = world.target.address;
+            outs = world.state?.outs as unknown as NodeOutputs;
+        });
+
+        after(async () => {
+            closeAll();
+            newRun();
+            await world.close();
+        });
+
+        /** Of a machine that the program names by DNS, with a bridge whose address comes first. */
+        async function addressOf(change: Partial<NodeOutputs>, answers: boolean): Promise<string> {
+            const { peerAddress } = await seen(change, (facts) => {
+                if (!answers) throw off;
+                return { ...facts, address: "node.example", addresses: [BRIDGE, own] };
+            });
+            return peerAddress;
+        }
+
+        /** `told`: what the host tells of itself, made of what there is. */
+        async function seen(change: Partial<NodeOutputs>, told: (facts: HostFacts) => HostFacts): Promise<Situation> {
+            const state = { ...outs, ...change };
+            const session = await openSession(newNode(new Run(), inputsOf(state), state), "change");
+            const probe: typeof session.probe = async (deadline) => told(await session.probe(deadline));
+            try {
+                const situation = await gatherSharedFacts({ ...session, probe });
+                assert.ok(!("again" in situation));
+                return situation;
+            } finally {
+                session.close();
+            }
+        }
+
+        it(
+            kind === "worker"
+                ? "is its Node's, whatever an earlier look took it for"
+                : "is the one that etcd knows it by, whatever state has",
+            async () => {
+                assert.equal(await addressOf({ peerAddress: BRIDGE }, true), own);
+            },
+        );
+
+        if (kind === "controller") {
+            it("stays the one in state on a machine that was reset, although `host` is another one of it", async () => {
+                const { peerAddress } = await seen({}, (facts) => {
+                    const { etcdIds: _, ...data } = facts.data;
+                    const reset = { ...data, etcdDatabase: false, etcdMember: false };
+                    return { ...facts, address: BRIDGE, addresses: [BRIDGE, own], data: reset };
+                });
+                assert.equal(peerAddress, own);
+            });
+
+            it("has an etcd that is asked what it serves, unless its k0s is stopped for good", async () => {
+                for (const [active, isAsked] of [
+                    ["active", true],
+                    ["activating", true],
+                    ["inactive", false],
+                ] as const) {
+                    const { targetEtcd } = await seen({}, (facts) => {
+                        const { controller } = facts.units;
+                        assert.ok(controller !== undefined);
+                        return { ...facts, units: { ...facts.units, controller: { ...controller, active } } };
+                    });
+                    // Whether it answers in time is another matter.
+                    assert.equal(targetEtcd !== undefined, isAsked, active);
+                }
+            });
+        }
+
+        it("is the first that the program names where the host does not answer and state has none", async () => {
+            const named = { privateAddress: `${own},fd00::1`, peerAddress: undefined } as unknown as NodeOutputs;
+            assert.equal(await addressOf(named, false), own);
+        });
+    });
+}
