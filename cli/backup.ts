@@ -7,7 +7,7 @@ import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 
 /** A passphrase on a command line could be read by everybody on the machine. */
-const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
+export const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
 /** As long as an operation gives its own backups. */
 const TIMEOUT = 600;
 

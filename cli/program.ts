@@ -8,6 +8,7 @@ import { convert } from "./convert";
 import { explain } from "./explain";
 import { inspect } from "./inspect";
 import { kubeconfig } from "./kubeconfig";
+import { restore } from "./restore";
 import { STANDARD_INPUT } from "./subjects";
 import { EXIT, type ExitCode, type Terminal } from "./terminal";
 
@@ -17,7 +18,7 @@ class UsageError extends Error {}
 /** Adds a command. What it does is run by `does`, which keeps how it ends. */
 export type Command = (program: Argv, terminal: Terminal, does: (action: Promise<ExitCode>) => Promise<void>) => Argv;
 
-const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup];
+const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup, restore];
 
 /** Runs the command line. It never throws, and never ends the process. */
 export async function run(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
@@ -45,7 +46,7 @@ function frame(): Argv {
         yargs()
             .scriptName("pulumi-mke")
             .usage(
-                "Usage: npx --no-install $0 COMMAND\n\nInspects the nodes of an MKE 4 or k0s cluster without changing them.",
+                "Usage: npx --no-install $0 COMMAND\n\nInspects, backs up and restores MKE 4 and k0s clusters. Only `restore --confirm` changes one.",
             )
             .completion("completion", "Print a shell completion script")
             .epilogue("Exit codes: 0 success, 1 failure, 2 drift, 3 refused, 4 invalid input. See docs/cli.md.")

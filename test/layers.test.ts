@@ -34,6 +34,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     run: ["state"],
     "hosts-file": ["inputs", "adapters"],
     inspect: ["operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run", "hosts-file"],
+    restore: ["pipelines", "stages", "decide", "cluster", "adapters"],
     preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
     operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };
@@ -82,7 +83,7 @@ describe("the command line", () => {
     const files = readdirSync(folder).map((name) => ({ name, text: readFileSync(join(folder, name), "utf8") }));
 
     it("decides nothing and asks no host itself: it stands on what looks, and on one package", () => {
-        const allowed = /^(\.\/|node:|yargs$|\.\.\/provider\/(inspect|hosts-file|basics|model)(\/|$))/;
+        const allowed = /^(\.\/|node:|yargs$|\.\.\/provider\/(inspect|restore|hosts-file|basics|model)(\/|$))/;
         const used = files.flatMap(({ name, text }) =>
             [...text.matchAll(/^(?:import|export)\s[^;]*?from "(?<module>[^"]+)";/gm)].map(({ groups }) => ({
                 from: `cli/${name}`,

@@ -7,6 +7,7 @@ import type { Member } from "../model/cluster";
 import { agreed, pinMismatch, type Pins } from "./agreement";
 import { type ClusterConnection, type ControllerClients, NoCluster, OtherCluster, Unusable } from "./controller";
 import type { HostFacts } from "../model/host";
+import { NewHostKey } from "./new-host-key";
 import { LoneControllerError, noHelper, OtherClusterError, type Skipped, skippedFor } from "./no-helper";
 import { removedIn, wasRemoved } from "./removed-controllers";
 import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
@@ -69,9 +70,10 @@ type Inspected = { readonly connection: ClusterConnection } | Skipped;
  */
 export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
     const skipped: Skipped[] = [];
+    const newKey = new NewHostKey(request.pins.caFingerprint ? request.alone : undefined, request.candidates);
     const groups: ((deadline: Deadline) => Promise<readonly ControllerAddress[]>)[] = [
         () => Promise.resolve(request.candidates),
-        (limit) => request.lastResort?.(limit) ?? Promise.resolve([]),
+        (limit) => request.lastResort?.(limit).catch(newKey.holdBack) ?? Promise.resolve([]),
     ];
     for (const group of groups) {
         const candidates = withoutKnown(await group(deadline), skipped);
@@ -83,9 +85,10 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const doubtful = skipped.filter(({ hasNoCluster, neverJoined }) => !hasNoCluster && neverJoined !== true);
     // One whose k0s answers has something to say against it.
     const alone = doubtful.every(({ isAway, isSilent }) => isAway || isSilent)
-        ? await connectAlone(request, doubtful, deadline)
+        ? await connectAlone(request, doubtful, deadline).catch(newKey.rethrow)
         : undefined;
     if (alone !== undefined) return alone;
+    if (newKey.error !== undefined) throw newKey.error;
     const { target, pins } = request;
     throw noHelper({ target, mayBeLast: request.alone !== undefined, isKnown: pins.clusterId !== undefined }, skipped);
 }

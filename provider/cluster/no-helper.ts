@@ -1,7 +1,7 @@
 import { adviceOnDates } from "../basics/certificate-dates";
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
-import { START_LONE_CONTROLLER } from "../model/start-advice";
+import { RESTORE_ADVICE, START_LONE_CONTROLLER } from "../model/start-advice";
 import { FINDING_HELPER } from "./agreement";
 import { NeverJoined, NoCluster, NotInstalled, Silent } from "./controller";
 import { AwayError } from "./shared-controller";
@@ -100,7 +100,7 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
             : isNobody
               ? REPLACED
               : (adviceOnDates(output) ??
-                otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway))),
+                otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
     };
     if (isNew) return new NoClusterError(details);
     if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
@@ -130,11 +130,12 @@ function firstControllerAdvice(): string {
     );
 }
 
-function otherControllerAdvice(target: string | undefined, mayBeGone: boolean): string {
+function otherControllerAdvice(target: string | undefined, mayBeGone: boolean, isKnown: boolean): string {
     return (
         "Name a running controller of this cluster in `cluster.controllers`" +
         `${target === undefined ? "" : `, other than ${target}`}, and check its address and credentials. ` +
         (mayBeGone ? "Remove permanently lost controllers from the list. " : "") +
-        `After a change of keys: ${documentPath("guides/rotating-keys.md")}.`
+        `After a change of keys: ${documentPath("guides/rotating-keys.md")}.` +
+        (isKnown ? ` ${RESTORE_ADVICE}` : "")
     );
 }

@@ -13,3 +13,6 @@ export const START_LONE_CONTROLLER =
     `${START_ONLY_WITH_DATA} ${ALTERNATIVES}`;
 
 export const RESTORE_LONE_CONTROLLER = `Do not start k0s on it. Mount the disk that has its etcd data, or restore a backup. ${ALTERNATIVES}`;
+
+export const RESTORE_ADVICE =
+    "If a majority of the controllers is gone for good, restore the cluster from a backup with `pulumi-mke restore`.";

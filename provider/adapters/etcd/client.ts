@@ -108,9 +108,9 @@ class EtcdClient implements Etcd {
         private readonly closeClient: () => void,
     ) {}
 
-    async members(): Promise<EtcdMembers> {
+    async members({ linearizable } = { linearizable: true }): Promise<EtcdMembers> {
         const { header, members } = await this.call("listing members", () =>
-            this.client.cluster.memberList({ linearizable: true }),
+            this.client.cluster.memberList({ linearizable }),
         );
         return {
             clusterId: BigInt(header.cluster_id),

@@ -1,7 +1,7 @@
 /** One controller's own etcd, by gRPC through SSH with the controller's certificates. It does and never decides. */
 export interface Etcd {
-    /** Linearizable: fails without quorum. Health is not part of it. */
-    members(): Promise<EtcdMembers>;
+    /** Linearizable by default, and then fails without quorum. Health is not part of it. */
+    members(options?: { readonly linearizable: boolean }): Promise<EtcdMembers>;
     /** Of this member alone: whom it takes for the leader, whether it is a learner. */
     status(): Promise<{
         readonly memberId: bigint;

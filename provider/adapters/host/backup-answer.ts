@@ -5,7 +5,7 @@ import { lines } from "./values";
 
 /** The values of the script `backup`. */
 export function backupValues(request: BackupRequest, host: string): ProgramValues {
-    const { k0sPath, dataDir, directory, name, keep, spare = "", files, omitBundles } = request;
+    const { k0sPath, dataDir, directory, name, keep, spare = "", files, omitBundles, manifest } = request;
     return {
         K0S: k0sPath,
         DATA_DIR: dataDir,
@@ -16,6 +16,7 @@ export function backupValues(request: BackupRequest, host: string): ProgramValue
         FILES: lines(files, host),
         BUNDLES: omitBundles === true ? "omit" : "include",
         MARKER: MARKER_PATH,
+        ...(manifest && { MANIFEST: JSON.stringify(manifest) }),
     };
 }
 

@@ -3,6 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/proxy";
+import type { BackupManifest } from "../../model/restore";
 import type { HostMaterial, OwnedPath } from "./material";
 import type { MachineIdentity } from "./machine";
 import type { ResetReport } from "./reset-report";
@@ -115,6 +116,10 @@ export interface Host extends HostView {
      * `k0s restore` takes. What killed backups left in the directory is removed first. Fails on too little free space.
      */
     backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive>;
+    /** `k0s restore` into a data directory without etcd data, which appears last. Removes the archive's directory. */
+    restore(request: RestoreRequest, deadline: Deadline): Promise<void>;
+    /** Removes a stopped controller's service, and moves its etcd data to a new directory below `keepIn`. Returns that, if there was data. */
+    fence(dataDir: string, keepIn: string, deadline: Deadline): Promise<string | undefined>;
 
     /** Changes nothing: reports which files a reset would preserve, and whether it could. */
     checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport>;
@@ -190,6 +195,14 @@ export interface BackupRequest {
     readonly files: readonly string[];
     /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */
     readonly omitBundles?: boolean;
+    readonly manifest?: BackupManifest;
+}
+
+export interface RestoreRequest {
+    readonly k0sPath: string;
+    readonly dataDir: string;
+    /** Path on the host. */
+    readonly archive: string;
 }
 
 export interface BackupArchive {

@@ -33,6 +33,8 @@ export const PROGRAM_NAMES = [
     "service-state",
     "journal",
     "backup",
+    "restore",
+    "fence",
     "reset",
     "clean-up",
     "describe-files",

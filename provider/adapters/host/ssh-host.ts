@@ -15,6 +15,7 @@ import type {
     ExpectedContent,
     Host,
     ResetAnswer,
+    RestoreRequest,
     ServiceAction,
     TokenRequest,
 } from "./index";
@@ -191,6 +192,19 @@ class SshHost extends SshView implements Host {
         const values = backupValues(request, this.address);
         const answer = await this.change("backup", values, "backing up", "k0s backup failed", deadline);
         return parseBackupAnswer(answer.toString()) ?? Promise.reject(this.unexpected("backing up", "no archive"));
+    }
+
+    async restore({ k0sPath, dataDir, archive }: RestoreRequest, deadline: Deadline): Promise<void> {
+        const values = { K0S: k0sPath, DATA_DIR: dataDir, ARCHIVE: archive };
+        await this.change("restore", values, "restoring the backup", "k0s restore failed", deadline);
+    }
+
+    async fence(dataDir: string, keepIn: string, deadline: Deadline): Promise<string | undefined> {
+        const values = { DATA_DIR: dataDir, DIRECTORY: keepIn };
+        return (
+            (await this.change("fence", values, "moving the etcd data aside", "failed", deadline)).toString() ||
+            undefined
+        );
     }
 
     async checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport> {

@@ -1,4 +1,4 @@
-import { createCipheriv, randomBytes, scrypt } from "node:crypto";
+import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { Readable } from "node:stream";
 import type { ReadableStream } from "node:stream/web";
 import { promisify } from "node:util";
@@ -7,6 +7,10 @@ import { promisify } from "node:util";
 const WORK_FACTOR = 18;
 const LABEL = "age-encryption.org/v1/scrypt";
 const BLOCK_SIZE = 8;
+/** `age` accepts up to 22, which takes 4 GiB. */
+const MAX_WORK_FACTOR = 22;
+
+export const AGE_HEADER = "age-encryption.org/v1\n";
 
 const deriveKey = promisify(
     (
@@ -27,7 +31,8 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
     // The library's own way to a key is JavaScript and holds up everything else in this process for seconds.
-    const { salt, key } = await keyFrom(passphrase);
+    const salt = randomBytes(16);
+    const key = await keyFrom(passphrase, salt, WORK_FACTOR);
     encrypter.addRecipient({
         wrapFileKey: (fileKey) => [
             new Stanza(["scrypt", unpadded(salt), String(WORK_FACTOR)], new Uint8Array(seal(key, fileKey))),
@@ -39,18 +44,43 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
     return Readable.fromWeb(encrypted as ReadableStream);
 }
 
+/** The reverse. Fails on a wrong passphrase; the stream fails if the content is damaged or incomplete. */
+export async function decryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
+    const { Decrypter } = await import("age-encryption");
+    const decrypter = new Decrypter();
+    decrypter.addIdentity({
+        async unwrapFileKey([stanza]: readonly { readonly args: readonly string[]; readonly body: Uint8Array }[]) {
+            const [type, salt = "", factor = ""] = stanza?.args ?? [];
+            if (stanza === undefined || type !== "scrypt" || !(Number(factor) <= MAX_WORK_FACTOR))
+                throw new Error("it is not encrypted with a passphrase");
+            return unseal(await keyFrom(passphrase, Buffer.from(salt, "base64"), Number(factor)), stanza.body);
+        },
+    });
+    const decrypted = await decrypter.decrypt(Readable.toWeb(content) as globalThis.ReadableStream<Uint8Array>);
+    return Readable.fromWeb(decrypted as ReadableStream);
+}
+
 /** C2SP age.md, "scrypt recipient stanza". */
-async function keyFrom(passphrase: string): Promise<{ readonly salt: Buffer; readonly key: Buffer }> {
-    const salt = randomBytes(16);
-    const N = 2 ** WORK_FACTOR;
+function keyFrom(passphrase: string, salt: Buffer, workFactor: number): Promise<Buffer> {
+    const N = 2 ** workFactor;
     const options = { N, r: BLOCK_SIZE, p: 1, maxmem: 2 * 128 * N * BLOCK_SIZE };
-    return { salt, key: await deriveKey(passphrase, Buffer.concat([Buffer.from(LABEL), salt]), 32, options) };
+    return deriveKey(passphrase, Buffer.concat([Buffer.from(LABEL), salt]), 32, options);
 }
 
 /** The key seals this one file key, so that its nonce is zero. */
 function seal(key: Buffer, fileKey: Uint8Array): Buffer {
     const cipher = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
     return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
+}
+
+function unseal(key: Buffer, sealed: Uint8Array): Uint8Array {
+    try {
+        const cipher = createDecipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
+        cipher.setAuthTag(sealed.subarray(-16));
+        return new Uint8Array(Buffer.concat([cipher.update(sealed.subarray(0, -16)), cipher.final()]));
+    } catch {
+        throw new Error("the passphrase is wrong");
+    }
 }
 
 function unpadded(bytes: Buffer): string {

@@ -3,6 +3,7 @@ import type { Member } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { addressesOf, shareAddress } from "../../model/addresses";
+import { isRestored } from "../../model/restore";
 import { describeMember } from "../state/cluster-health";
 import { nameCollisions, refuseName, refuseTwin } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";
@@ -62,7 +63,7 @@ interface Course {
 function chooseCourse(situation: AddSituation, seen: Look): Course | Refusal {
     const cell = cellFor(seen.scenario.scenario, seen.verdict?.verdict, kindOf(situation.role), "add");
     const record = recordFor(situation);
-    if (cell.action.kind === "add") return goOn(situation, seen, cell.action.steps, record);
+    if (cell.action.kind === "add") return goOn(situation, seen, cell.action.steps, record ?? afterRestore(situation));
     const resumed = record === undefined ? undefined : resume(situation, seen, record);
     return resumed ?? refuseCell(cell, seen);
 }
@@ -75,6 +76,12 @@ function recordFor(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
     const isOwn = markerOf(host)?.owner === inputs.owner || isOurs(host, state, cluster.helper).ours;
     return isOwn || !holdsK0s(host) ? interruptedOperation(situation) : undefined;
+}
+
+/** A restored controller is finished like an interrupted join, which copies the program's files. It is never rolled back. */
+function afterRestore({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
+    if (!isRestored(host, cluster.helper.clusterId)) return undefined;
+    return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
 }
 
 function holdsK0s(host: HostFacts): boolean {
@@ -215,9 +222,10 @@ function refuseOtherName({ host, cluster, nodeName }: AddSituation): Refusal | u
 }
 
 function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): AddPlan["ownership"] {
-    return ownership(markerOf(host), annotationOf(nodeOf(host, cluster, nodeName)), {
+    const isFree = isRestored(host, cluster.helper.clusterId);
+    return ownership(isFree ? undefined : markerOf(host), annotationOf(nodeOf(host, cluster, nodeName)), {
         owner: inputs.owner,
-        adopt: inputs.adopt,
+        adopt: isFree ? "unmarked" : inputs.adopt,
         ...defined({ token: state?.token }),
     });
 }
@@ -247,7 +255,7 @@ function toPlan(situation: AddSituation, seen: Look, { steps, undo, resumes }: C
         scenario: seen.scenario.scenario,
         verdict: seen.verdict,
         ownership: ownershipOf(situation),
-        // Only a bootstrap records no members. It always ends as a resumed join, without any interruption.
+        // Only a bootstrap or a restore records no members. Both always end as a resumed join, without any interruption.
         notes:
             resumes === undefined || resumes.baseline.length === 0
                 ? []

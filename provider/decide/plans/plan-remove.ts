@@ -33,7 +33,7 @@ import { doubtOf } from "../state/silent-etcd";
 import { accessWithout, strandedWorkers } from "./stranded";
 import { isOfAnotherCluster } from "../state/scenario";
 import { isOfAnotherMachine } from "../state/successor";
-import { refuseUnreachable } from "../state/unreachable";
+import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
 import { isOwnMember } from "../state/whose-member";
 
 /**
@@ -151,7 +151,12 @@ function fromCluster(situation: RemovalSituation): Course | Refusal {
     const stranger = refuseStranger(situation, verdict);
     const member = role === "worker" || stranger !== undefined ? undefined : verdict.member;
     const life = lifeOf({ node: nodeObject(alone), member }, cluster);
-    const course = refuseUnreachable(situation, life) ?? stranger ?? courseWithoutHost(alone, verdict, life);
+    // A node that joined at the same address after the restore has a member or a Node, and needs its own permission.
+    const isSettled = verdict.member === undefined && nodeObject(alone) === undefined && wasLostInRestore(situation);
+    const course =
+        (isSettled ? undefined : refuseUnreachable(situation, life)) ??
+        stranger ??
+        courseWithoutHost(alone, verdict, life);
     if ("what" in course) return course;
     const why =
         host === undefined

@@ -1,6 +1,6 @@
 import type { Era } from "../state/era";
 import { counted } from "../../basics/text";
-import { START_ONLY_WITH_DATA } from "../../model/start-advice";
+import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** How many of a cluster's voters count, and what the target is among them. */
 export interface MemberRemoval {
@@ -44,7 +44,7 @@ export const MEND_OTHERS =
     "those that are gone for good from the program.";
 const BRING_BACK =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
-    `${START_ONLY_WITH_DATA} If a majority is gone for good, restore the cluster from a backup.`;
+    `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
 /** For the last one, whose cluster ends with it. */
 export const END_OR_ADD =
     'To destroy the cluster and all its data, set `onLastController: "reset"`, run `pulumi up` to store ' +

@@ -2,6 +2,7 @@ import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { addressesOf, shareAddress } from "../../model/addresses";
 import type { KnownNode } from "../../model/outputs";
+import { isRestored } from "../../model/restore";
 
 export interface GoneSituation {
     /** undefined: unreachable, which is not gone. */
@@ -14,7 +15,10 @@ export interface GoneSituation {
 
 /** Gone from the host and from the cluster: only then does a refresh drop the resource (architecture.md, "drift"). */
 export function isGone(situation: GoneSituation): boolean {
-    return situation.host !== undefined && isBlank(situation.host) && !isInCluster(situation, situation.host);
+    const { host, cluster } = situation;
+    if (host === undefined) return false;
+    // A restore has put a new controller in the node's place, which the next create takes over.
+    return isRestored(host, cluster.helper.clusterId) || (isBlank(host) && !isInCluster(situation, host));
 }
 
 function isBlank({ units, data }: HostFacts): boolean {

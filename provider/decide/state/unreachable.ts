@@ -1,7 +1,9 @@
 import { type Life, LOOK_AGAIN_FOR_LIFE } from "./alive";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
+import { shareAddress } from "../../model/addresses";
 import { removeUnreachableCommand } from "../../model/intent";
+import { LOST_ANNOTATION } from "../../model/restore";
 
 function backOrGone(host: string): string {
     return (
@@ -10,6 +12,12 @@ function backOrGone(host: string): string {
         "works with `pulumi destroy` too. To permit this in future, set " +
         '`onUnreachable: "remove-from-cluster"` on the component or resource.'
     );
+}
+
+/** The user declared the host gone for good in `pulumi-mke restore --gone`. */
+export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituation): boolean {
+    const lost = cluster.etcdMembers.flatMap(({ annotations }) => annotations[LOST_ANNOTATION]?.split(",") ?? []);
+    return shareAddress([inputs.host ?? peerAddress, peerAddress], lost);
 }
 
 /**

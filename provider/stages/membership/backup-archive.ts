@@ -99,6 +99,7 @@ async function makeArchive(
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helper, helperFacts, config } = cluster;
+    const { clusterId, caFingerprint, k0sVersion } = helperFacts;
     const archive = await helper.backUp(
         {
             k0sPath: helperFacts.k0sPath,
@@ -108,6 +109,7 @@ async function makeArchive(
             ...retention,
             files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
+            manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },
         deadline,
     );

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MkeControllerNode } from "pulumi-mke";
+import { pulumiMke } from "../../cli/command";
 import { openWithAge } from "../support/age";
 import { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
 import { temporaryFolder } from "../support/program";
 import { answers, ENCRYPTION, encryptSecretsOf, until } from "./encryption";
 import { membersSeenFrom, readyNodes } from "./inspect";
-import { bootMachine, destroyLab, labKey, type Machine, on, send, startFirstController } from "./machines";
+import { bootMachine, destroyLab, labKey, type Machine, on, startFirstController } from "./machines";
 
 const NETWORK = (process.env["LAB_GATEWAY"] ?? "10.77.0.1").replace(/\d+$/, "");
 const b1: Machine = { name: "b1", address: `${NETWORK}31` };
@@ -51,6 +52,7 @@ function describeBackups(cli: string, k0s: string): void {
         });
 
         after(async () => {
+            Reflect.deleteProperty(process.env, "PULUMI_MKE_BACKUP_PASSPHRASE");
             await engine.close();
             await destroyLab();
             folder.remove();
@@ -83,26 +85,21 @@ function describeBackups(cli: string, k0s: string): void {
 
         it("restores the cluster on a fresh machine of the same address, with what its k0s.yaml refers to", async () => {
             const [name = ""] = readdirSync(directory).sort();
-            const { decrypted, skipped } = await openWithAge(join(directory, name), PASSPHRASE);
+            const { skipped } = await openWithAge(join(directory, name), PASSPHRASE);
             if (skipped !== undefined) console.log(`  not opened with the age tool: ${skipped}`);
-            const archive = join(folder.path, "backup.tar.gz");
-            writeFileSync(archive, decrypted, { mode: 0o600 });
 
             await destroyLab();
             await bootMachine(b1);
-            await send(b1, k0s, "/usr/local/bin/k0s");
-            await send(b1, archive, "/root/backup.tar.gz");
-            // As docs/backups.md has it.
-            await on(b1, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
-            await on(b1, "k0s restore --config-out /etc/k0s/k0s.yaml /root/backup.tar.gz");
-            await on(b1, "tar -xzOf /root/backup.tar.gz pulumi-mke/k0scontroller.service | grep ^ExecStart=");
-            await on(b1, "echo '# placeholder' >/etc/k0s/k0stoken");
-            await on(
-                b1,
-                `k0s install controller --config /etc/k0s/k0s.yaml --token-file /etc/k0s/k0stoken --enable-worker ${FLAGS.join(" ")}`,
-            );
-            await on(b1, "tar -xzpf /root/backup.tar.gz -C / --strip-components=2 --no-overwrite-dir pulumi-mke/files");
-            await on(b1, "systemctl start k0scontroller");
+            const hosts = join(folder.path, "hosts.yaml");
+            writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
+            const controllers = [{ host: b1.address, preflight: { cgroupV2: false, minDiskMiB: false } }];
+            writeFileSync(hosts, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
+            const args = ["restore", hosts, "--from", join(directory, name), "--on", b1.address, "--k0s-binary", k0s];
+            process.env["PULUMI_MKE_BACKUP_PASSPHRASE"] = PASSPHRASE;
+            const plan = await pulumiMke(args);
+            const [, id = assert.fail(plan.stderr)] = /--confirm (\S+)/.exec(plan.stdout) ?? [];
+            const { code, stderr } = await pulumiMke([...args, "--confirm", id]);
+            assert.equal(code, 0, stderr);
             await answers(b1);
 
             const secret = await on(b1, "k0s kubectl get secret made-before -o jsonpath='{.data.word}' | base64 -d");

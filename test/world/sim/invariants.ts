@@ -4,21 +4,30 @@ import { RESOURCES } from "./model/store";
 
 /** What must never be true of a simulated world, in sentences. */
 export function brokenInvariants(world: World): string[] {
-    const { events, clusters } = world;
+    const { events } = world;
+    const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
     const problems = events.of("problem").map(({ host, what }) => (host === undefined ? what : `${host}: ${what}`));
     const lost = events.of("leader").filter(({ what }) => what === NO_QUORUM);
     return [
         ...problems,
         ...lost.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),
         ...(clusters.length > 1 ? [`there are ${clusters.length} clusters`] : []),
-        ...ghosts(world),
+        ...twinsIn(world),
+        ...ghosts(clusters),
     ];
+}
+
+/** Two clusters must never serve with the same keys. */
+export function twinsIn({ clusters }: World): string[] {
+    const serving = clusters.filter(({ etcd }) => etcd.works);
+    const hasTwins = new Set(serving.map(({ pki }) => pki.ca)).size < serving.length;
+    return hasTwins ? ["two clusters serve with the same keys"] : [];
 }
 
 export const NO_QUORUM = "etcd has no quorum";
 
 /** Members without a running controller that knows them, and objects without a member. */
-function ghosts({ clusters }: World): string[] {
+function ghosts(clusters: World["clusters"]): string[] {
     return clusters.flatMap((cluster) => {
         const { members, voters } = cluster.etcd;
         const dead = members.filter(({ id }) => cluster.daemonOf(id) === undefined);

@@ -6,6 +6,7 @@ import { pathToFileURL } from "node:url";
 import { Script } from "node:vm";
 import type { NodeProvider, nodeProvider } from "../../../provider/node-provider";
 import type { NodeKind } from "../../../provider/model/inputs";
+import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
 import { root } from "../support/root";
 import type { Edit } from "./planted-faults";
@@ -55,6 +56,10 @@ export class ProviderProcess {
 
     get bootstrap(): NodeProvider {
         return (this.load("bootstrap-provider") as { bootstrapProvider: NodeProvider }).bootstrapProvider;
+    }
+
+    get restore(): typeof restore {
+        return (this.load("restore/index") as { restore: typeof restore }).restore;
     }
 
     /** As SIGSTOP: none of its timers fires. Its connections are held by a `Relay`. */

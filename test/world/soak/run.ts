@@ -1,4 +1,4 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|slips] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|slips|restore] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { combinedEdits } from "./combined-edits";
@@ -6,6 +6,7 @@ import { EditLife } from "./edits";
 import { runPlanted } from "./planted";
 import { hurryTime } from "./time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
+import { restoreLife } from "./restore";
 import { shorten } from "./shorten";
 import { SlipLife } from "./slips";
 import { UpgradeLife } from "./upgrades";
@@ -25,6 +26,7 @@ const MODES = new Map<string, Live>([
     ],
     ["pairs", combinedEdits],
     ["bootstrap", bootstrapLife],
+    ["restore", restoreLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
     ["slips", (lot, lives) => SlipLife.live(lot, lives)],
     [

@@ -2,7 +2,8 @@
 # in:  K0S, DATA_DIR, DIRECTORY, NAME (what follows the time in the archive's name), KEEP (archives that stay in DIRECTORY,
 #      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line),
 #      SPARE (path of an archive that stays in addition to those),
-#      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files)
+#      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files),
+#      MANIFEST (optional; the content of pulumi-mke/manifest.json)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
 #
 # The archive is that of `k0s backup`, and `k0s restore` takes it. In front of it stand the files it leaves out, below
@@ -176,6 +177,7 @@ omits_bundles=''
 require_space
 mkdir -p "$work/tree/pulumi-mke/files"
 [ -z "$omits_bundles" ] || record_bundles
+[ -z "${MANIFEST:-}" ] || printf '%s\n' "$MANIFEST" >"$work/tree/pulumi-mke/manifest.json"
 take_configuration
 take_unit
 take_files

@@ -33,7 +33,11 @@ export interface KeptValue {
 /** One cluster: etcd, the objects in it, the k0s leader's work, and the controllers that run. */
 export class SimCluster {
     /** UID of the `kube-system` namespace; never the same, also with the same seed: clients remember clusters by it. */
-    readonly id = randomUUID();
+    readonly id: string;
+    /** The objects at the time of each backup. */
+    readonly backups: ObjectStore[] = [];
+    /** A backup of it was restored as another cluster. */
+    isSuperseded = false;
     readonly etcd: EtcdCluster;
     readonly store: ObjectStore;
     readonly leader: K0sLeader;
@@ -55,10 +59,13 @@ export class SimCluster {
     /** Controller leases by their name. */
     private readonly leases = new Map<string, ControllerLease>();
 
+    /** `backup`: the cluster is a restore of these objects, and becomes the world's first. */
     constructor(
         readonly world: World,
         readonly pki: ClusterPki,
+        readonly backup?: ObjectStore,
     ) {
+        this.id = backup?.get(RESOURCES.namespaces, "kube-system")?.metadata.uid ?? randomUUID();
         const { clock, random, events } = world;
         this.etcd = new EtcdCluster(clock, random, events, () => this.membersChanged());
         this.store = new ObjectStore(
@@ -67,6 +74,12 @@ export class SimCluster {
             (resource, object, change) => this.objectChanged(resource, object, change),
         );
         this.leader = new K0sLeader(this);
+        if (backup !== undefined) {
+            this.store.load(backup);
+            for (const other of world.clusters) other.isSuperseded ||= other.id === this.id;
+            world.clusters.unshift(this);
+            return;
+        }
         for (const name of ["default", "kube-system", "kube-node-lease", "k0s-autopilot"]) {
             this.store.create(RESOURCES.namespaces, {
                 metadata: { name, ...(name === "kube-system" && { uid: this.id }) },

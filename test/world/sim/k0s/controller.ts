@@ -201,12 +201,14 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     }
 
     private restart(clusterId: string, memberId: bigint): void {
-        const cluster = this.world.clusters.find(({ id }) => id === clusterId);
-        if (cluster?.etcd.member(memberId) === undefined) {
+        const cluster = this.world.clusters.find(({ id, etcd }) => id === clusterId && etcd.member(memberId));
+        if (cluster === undefined) {
             this.unit.log("etcd: the member has been permanently removed from the cluster");
             return this.later(TIMING.etcdPatience, () => this.unit.crash("Error: Etcd health-check timed out"));
         }
         this.cluster = cluster;
+        // k0s issues its certificates and admin.conf again at each start.
+        if (cluster.backup !== undefined) this.writePki(cluster);
         this.later(TIMING.restartEtcd, () => {
             this.startEtcd(cluster, memberId);
             this.onceEtcdServes(cluster, memberId, TIMING.etcdPatience, () => this.comeUpAgain());

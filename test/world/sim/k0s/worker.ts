@@ -108,6 +108,8 @@ export class WorkerDaemon extends K0sDaemon {
     /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */
     private cachedCluster(known: string): SimCluster | undefined {
         const own = this.world.clusters.find((one) => one.pki.ca === caIn(known) && hasNodeLocal(one));
+        // The cache names the controllers of a restored cluster only once the worker has reached it.
+        if (own?.backup !== undefined && !own.kubelets.has(this.config.nodeName)) return undefined;
         const servers = [...(own?.daemons ?? [])].map(({ config }) => tokenServer(config, "worker"));
         return servers.map(({ host, port }) => this.clusterAt(httpsUrl(host, port))).find((one) => one === own);
     }

@@ -128,9 +128,14 @@ export class ObjectStore {
     /** As it is now, and stays. */
     copy(): ObjectStore {
         const copy = new ObjectStore(this.random, this.now, () => undefined);
-        for (const [key, object] of this.objects) copy.objects.set(key, structuredClone(object));
-        copy.revision = this.revision;
+        copy.load(this);
         return copy;
+    }
+
+    /** Takes over the objects of another store, without reporting changes. */
+    load(other: ObjectStore): void {
+        for (const [key, object] of other.objects) this.objects.set(key, structuredClone(object));
+        this.revision = other.revision;
     }
 
     /** Every object of every kind. */

@@ -8,6 +8,7 @@ import * as material from "./material";
 import { checkReset } from "./preserve";
 import { probe } from "./probe";
 import { type Program, ProgramFailure, type ProgramOutput, Values } from "./program";
+import * as restore from "./restore";
 import * as service from "./service";
 
 const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
@@ -31,6 +32,8 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "service-state": service.serviceState,
     journal: service.journal,
     backup: k0s.backup,
+    restore: restore.restore,
+    fence: restore.fence,
     reset: k0s.reset,
     "check-reset": checkReset,
     "clean-up": k0s.cleanUp,

@@ -1,13 +1,13 @@
 import { posix } from "node:path";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
 import { createHash } from "node:crypto";
-import { gzipSync } from "node:zlib";
 import { ControllerDaemon } from "../k0s/controller";
 import { tokenServer } from "../k0s/node-config";
 import type { TokenRole } from "../k0s/token";
 import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import { preserveFiles } from "./preserve";
+import { archiveOf } from "./restore";
 import { type Program, ProgramFailure } from "./program";
 import { K0S_USERS, requireProgram } from "./service";
 
@@ -32,13 +32,12 @@ export const tokenInvalidate: Program = async (host, values) => {
     return `token ${values.get("ID")} deleted successfully\n`;
 };
 
-/** An archive that is no k0s backup, only as well kept as one. */
 export const backup: Program = async (host, values) => {
     requireProgram(host, values.get("K0S"));
     const daemon = await answeringController(host);
     const directory = values.get("DIRECTORY");
     const keep = Number(values.get("KEEP"));
-    const content = gzipSync(JSON.stringify({ members: daemon.cluster?.etcd.members.map(({ name }) => name) }));
+    const content = archiveOf(daemon, values);
     const time = new Date().toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const name = keep === 0 ? ".outgoing-1" : `${time}-${values.get("NAME")}.tar.gz`;
     host.files.write(`${directory}/${name}`, content, 0o600);

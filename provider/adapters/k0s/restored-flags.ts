@@ -1,0 +1,32 @@
+import { namesIn, splitFlag } from "../../model/flags";
+import type { NodeInputs } from "../../model/inputs";
+import { installFlags } from "./install-flags";
+
+const KUBELET_ARGS = "--kubelet-extra-args";
+/** They follow from the inputs alone. */
+const NOT_INHERITED = ["-c", "--enable-worker", "--single", "--kubelet-root-dir"];
+const HOST_KUBELET_ARGS = /--(node-ip|hostname-override|provider-id)[=\s]+\S+/g;
+
+/** The flags of a restored controller: those of its inputs, then the backed-up controller's others, less what names that machine. */
+export function restoredFlags(inputs: NodeInputs, peerAddress: string, archived: readonly string[]): string[] {
+    const given = [
+        ...namesIn(installFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_ARGS),
+        ...namesIn(inputs.installFlags),
+    ];
+    const inherited = joined(archived).flatMap((flag) => {
+        const { name, value } = splitFlag(flag);
+        if ([...given, ...NOT_INHERITED].includes(name)) return [];
+        if (name !== KUBELET_ARGS) return [flag];
+        const shared = value.replace(HOST_KUBELET_ARGS, "").trim();
+        return shared === "" ? [] : [`${name}=${shared}`];
+    });
+    return installFlags({ ...inputs, installFlags: [...inherited, ...inputs.installFlags] }, peerAddress);
+}
+
+/** A unit that was edited by hand may have `--flag value`. */
+function joined(args: readonly string[]): string[] {
+    return args.flatMap((arg, index) => {
+        const next = args[index + 1] ?? "-";
+        return !arg.startsWith("-") ? [] : next.startsWith("-") ? [arg] : [`${arg}=${next}`];
+    });
+}

@@ -1,0 +1,48 @@
+import type { HostFacts } from "./host";
+
+/** The owner in the marker of a controller whose restore has not finished. No resource may take that host. */
+export const RESTORING_OWNER = "pulumi-mke/restore/unfinished/controller";
+/** The owner once the restored controller serves. The first resource that lists the host takes it over. */
+export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
+
+/** On the restored controller's EtcdMember: the addresses of the nodes that were declared gone, separated by commas. */
+export const LOST_ANNOTATION = "pulumi-mke/lost-in-restore";
+
+/** On every surviving host: `<cluster ID>/<address>`, an empty file for each host on which a restore has begun. */
+export const CLAIMS_DIRECTORY = "/var/lib/pulumi-mke/restores";
+
+/** `pulumi-mke/manifest.json` in an archive. */
+export interface BackupManifest {
+    readonly version: 1;
+    readonly clusterId: string;
+    readonly caFingerprint: string;
+    readonly k0sVersion: string;
+}
+
+/** What an archive reveals about its cluster. */
+export interface BackupFacts {
+    /** Identifies the snapshot, so that only a restore of the same one is resumed. */
+    readonly id: string;
+    /** Milliseconds since 1970. */
+    readonly takenAt: number;
+    readonly clusterId: string;
+    readonly caFingerprint: string;
+    /** undefined for an archive without a manifest, unless the snapshot shows exactly one version. */
+    readonly k0sVersion: string | undefined;
+    readonly members: readonly BackedUpMember[];
+    readonly mke: boolean;
+    /** Paths of the image bundles that the archive lists instead of containing them. */
+    readonly omittedBundles: readonly string[];
+}
+
+export interface BackedUpMember {
+    /** Hexadecimal. */
+    readonly id: string;
+    readonly name: string;
+    readonly address: string;
+}
+
+/** True for a controller that `pulumi-mke restore` has set up for this cluster, and that no resource owns yet. */
+export function isRestored({ marker, machineId }: HostFacts, clusterId: string): boolean {
+    return marker?.owner === RESTORED_OWNER && marker.machineId === machineId && marker.clusterId === clusterId;
+}

@@ -1,0 +1,65 @@
+import { Queue } from "../basics/queue";
+import { labelSelinux } from "../stages/files/label-selinux";
+import { checkFiles, putFiles } from "../stages/files/program-files";
+import { stageFirstBinary } from "../stages/files/stage-binary";
+import { giveOwners } from "../stages/files/sync-configuration";
+import { writeConfiguration } from "../stages/files/write-configuration";
+import { runBeforeAdd } from "../stages/hooks";
+import { type Machine, runsWorkloads } from "../stages/operation";
+import { deleteStaleObjects, redirectWorker, waitForApiAddress, waitForRestored } from "../stages/restore/cluster";
+import {
+    checkArchivedFiles,
+    installRestored,
+    keepEtcdData,
+    ownArchivedFiles,
+    putArchivedFiles,
+    recordRestore,
+    releaseHost,
+    unpackBackup,
+} from "../stages/restore/hosts";
+import type { Restoration } from "../stages/restore/restoration";
+import { giveEnvironment } from "../stages/service/environment";
+import { startService } from "../stages/service/install-service";
+import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
+import { around, concurrently, on, pipeline, step } from "./pipeline";
+
+const PARALLEL_WORKERS = 20;
+
+/** Leaves a surviving controller blank, with its etcd data and keys kept outside the data directory. */
+export const fenceController = pipeline((_: Machine) => [stopService, keepEtcdData, resetHost, cleanFolders]);
+
+/** Everything that can fail for lack of a file or a binary. On a blank target, it runs before any survivor is fenced. */
+export const prepareTarget = pipeline(({ plan }: Restoration) => [
+    checkFiles,
+    checkArchivedFiles,
+    runBeforeAdd,
+    recordRestore,
+    putFiles,
+    step(stageFirstBinary, plan.version),
+]);
+
+/** Restores the backup as a cluster of one controller, or resumes doing so. Requires that all other controllers are fenced or gone. */
+export const restoreController = pipeline((restoration: Restoration) => [
+    restoration.hostFacts.units.controller && stopService,
+    writeConfiguration,
+    restoration.plan.progress === "none" && unpackBackup,
+    putArchivedFiles,
+    labelSelinux,
+    giveEnvironment,
+    step(installRestored, false),
+    step(giveOwners, { files: [], directories: [], orphans: [] }),
+    ownArchivedFiles,
+    startService,
+    deleteStaleObjects,
+    waitForApiAddress,
+    runsWorkloads(restoration) && [stopService, step(installRestored, true), startService],
+    waitForRestored,
+    releaseHost,
+]);
+
+/** A worker that fails does not stop the others. */
+export const redirectWorkers = pipeline((restoration: Restoration, workers: readonly Machine[]) => {
+    const queue = new Queue(PARALLEL_WORKERS);
+    const queued = (_: unknown, run: () => Promise<void>): Promise<void> => queue.run(run);
+    return concurrently(...workers.map((worker) => around(queued, on(worker, step(redirectWorker, restoration)))));
+});

@@ -1,0 +1,92 @@
+/** The hosts of a restore and their inputs, from a hosts file or a stack. */
+import type { Archive } from "../adapters/backup/archive";
+import { defined } from "../basics/defined";
+import { InputError } from "../basics/errors";
+import { withDirectories } from "../decide/host/layout";
+import { shareAddress } from "../model/addresses";
+import { flagValue, nodeIps } from "../model/flags";
+import type { Directories } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
+import { RESTORING_OWNER } from "../model/restore";
+
+/** A node of a hosts file, or of a stack with what its state records. */
+export interface KnownNode {
+    readonly inputs: NodeInputs;
+    readonly state?: {
+        readonly clusterId?: string | undefined;
+        readonly caFingerprint?: string | undefined;
+        readonly peerAddress?: string | undefined;
+        readonly directories?: Directories | undefined;
+    };
+}
+
+export interface ListedHost {
+    readonly inputs: NodeInputs;
+    readonly addresses: readonly string[];
+}
+
+export interface RestoreHosts {
+    readonly target: ListedHost;
+    readonly others: readonly ListedHost[];
+}
+
+/** `k0sBinary`: a local file that replaces the binary source of the inputs. */
+export function restoreHosts(
+    nodes: readonly KnownNode[],
+    on: string,
+    archive: Archive,
+    k0sBinary: string | undefined,
+): RestoreHosts {
+    const { clusterId } = archive.facts;
+    const ofCluster = nodes.filter(({ state }) => (state?.clusterId ?? clusterId) === clusterId);
+    // If the stack has only other clusters, the plan refuses with their pins.
+    const known = ofCluster.length > 0 ? ofCluster : nodes;
+    const model = known.find(({ inputs }) => inputs.role !== "worker");
+    if (model === undefined) {
+        const advice = "List the host of --on as a controller. No host was contacted.";
+        throw new InputError({ stage: "reading the hosts", what: "the file or stack has no controller", advice });
+    }
+    const dataDir = flagValue(archive.flags, "--data-dir");
+    const kubeletRootDir = flagValue(archive.flags, "--kubelet-root-dir");
+    const archived = dataDir === undefined ? undefined : { dataDir, kubeletRootDir };
+    const listed = known.map(({ inputs, state }): ListedHost => ({
+        inputs: withDirectories(inputs, state?.directories ?? (inputs.role === "worker" ? undefined : archived)),
+        addresses: [...new Set([inputs.host, ...nodeIps(inputs), state?.peerAddress ?? inputs.host])],
+    }));
+    const like = (host: string, connection: NodeInputs["connection"]): ListedHost => ({
+        inputs: { ...withoutIdentity(withDirectories(model.inputs, archived)), host, connection },
+        addresses: [host],
+    });
+    for (const { host, connection } of known.flatMap(({ inputs }) => inputs.cluster.controllers))
+        if (!listed.some(({ addresses }) => shareAddress(addresses, [host]))) listed.push(like(host, connection));
+
+    const { hostKey: _, ...login } = model.inputs.connection;
+    const target = listed.find(({ inputs }) => shareAddress([inputs.host], [on])) ?? like(on, login);
+    if (target.inputs.role === "worker")
+        throw new InputError({
+            stage: "reading the hosts",
+            what: `--on names the worker ${on}`,
+            advice: "Name a controller or a new machine.",
+        });
+    const pins = defined({ id: model.state?.clusterId, caFingerprint: model.state?.caFingerprint });
+    const { cluster, k0s } = target.inputs;
+    const inputs = {
+        ...target.inputs,
+        owner: RESTORING_OWNER,
+        cluster: { ...cluster, ...pins },
+        k0s: k0sBinary === undefined ? sourceFor(k0s, archive) : { installPath: k0s.installPath, localPath: k0sBinary },
+    };
+    return { target: { ...target, inputs }, others: listed.filter((one) => one !== target) };
+}
+
+/** A source for another version is of no use, for example after a failed upgrade; the official release replaces it. */
+function sourceFor(k0s: NodeInputs["k0s"], { facts }: Archive): NodeInputs["k0s"] {
+    const fits = k0s.version === undefined || facts.k0sVersion === undefined || k0s.version === facts.k0sVersion;
+    return fits ? k0s : { installPath: k0s.installPath };
+}
+
+/** Another controller's inputs, without what names its machine. */
+function withoutIdentity({ nodeName: _name, privateAddress: _address, ...inputs }: NodeInputs): NodeInputs {
+    const installFlags = inputs.installFlags.filter((flag) => !/--(node-ip|hostname-override)\b/.test(flag));
+    return { ...inputs, installFlags };
+}

@@ -1,0 +1,164 @@
+/** The stages of a restore that bring the restored cluster's objects, and its workers, up to date. */
+import { apiAccessOf, apiServerOf, splitHostPort } from "../../adapters/k0s/api-address";
+import { withServer } from "../../adapters/kube/kubeconfig";
+import type { Deadline, Look } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { NODE_LEASES, readCluster } from "../../cluster/cluster-view";
+import type { ClusterConnection } from "../../cluster/helper";
+import { REMOVED_ANNOTATION, type RemovedController } from "../../cluster/removed-controllers";
+import { formerAddresses } from "../../decide/plans/plan-restore";
+import { staleAfterRestore } from "../../decide/state/after-restore";
+import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
+import { normalAddress, shareAddress, withPort } from "../../model/addresses";
+import { memberIdToHex } from "../../model/cluster";
+import { registeredName } from "../../model/host";
+import { LOST_ANNOTATION } from "../../model/restore";
+import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION } from "../../model/upgrade";
+import { DEFAULT_PROFILE } from "../../model/worker-config";
+import type { Machine } from "../operation";
+import { milestone, stage, withWarning } from "../stage";
+import { dropOldClaims } from "./hosts";
+import { type Restoration, untilDone } from "./restoration";
+
+const CLEANING = "deleting stale objects";
+const PUBLISHING = "waiting for the new API address";
+const SERVING = "waiting for the restored controller";
+const REDIRECTING = "redirecting the worker";
+const CHECK_CONTROLLER = "Check `journalctl -u k0scontroller` on the host, then run the command again.";
+
+export const deleteStaleObjects = milestone(
+    CLEANING,
+    ({ timeouts }) => timeouts.api,
+    async (restoration: Restoration, deadline: Deadline) => {
+        const unlisted = await untilDone(
+            restoration,
+            { stage: CLEANING, advice: CHECK_CONTROLLER, deadline },
+            (cluster) => cleanCluster(restoration, cluster, deadline),
+        );
+        if (unlisted.length === 0) return;
+        return withWarning(
+            `kept the Nodes of workers that were not reached: ${unlisted.join(", ")}. Delete those that no longer exist`,
+        );
+    },
+);
+
+async function cleanCluster(
+    { plan, archive }: Restoration,
+    cluster: ClusterConnection,
+    deadline: Deadline,
+): Promise<Look<string[]>> {
+    const { kube } = cluster;
+    const facts = await readCluster(cluster, {}, deadline);
+    const stale = staleAfterRestore(facts, plan, archive.facts);
+    if (stale.own === undefined) return { seen: "its EtcdMember is not up to date yet" };
+    for (const { name, uid } of stale.nodes) await kube.deleteNode(name, uid);
+    for (const { name, uid } of stale.etcdMembers) await kube.deleteEtcdMember(name, uid);
+    for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
+    for (const { name } of await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR))
+        await kube.deleteLease(LOCK_NAMESPACE, name);
+    // k0s counts its controllers by these Leases, and renews its own.
+    const ownLeases = [`k0s-ctrl-${plan.nodeName}`, stale.own.lease];
+    for (const { name } of await kube.leases(NODE_LEASES))
+        if (name.startsWith("k0s-ctrl-") && !ownLeases.includes(name)) await kube.deleteLease(NODE_LEASES, name);
+    for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
+        if (UPGRADING_ANNOTATION in annotations) await kube.annotateNode(name, { [UPGRADING_ANNOTATION]: null });
+
+    // With these records, the restored controller counts as the only one although the stack's state still lists the others.
+    const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);
+    const removed = formerAddresses(plan).map((addresses, index): RemovedController => ({
+        addresses,
+        memberId: String(index),
+        etcdClusterId,
+    }));
+    await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null, [REMOVED_ANNOTATION]: JSON.stringify(removed) });
+    const inherited = Object.keys(stale.own.annotations).filter((key) => key.startsWith("pulumi-mke/"));
+    const annotations = {
+        ...Object.fromEntries(inherited.map((key) => [key, null])),
+        [LOST_ANNOTATION]: plan.lost.flat().join(","),
+    };
+    await kube.patchEtcdMember(stale.own.name, stale.own.uid, { annotations });
+    return { done: stale.unreached };
+}
+
+/** A starting worker gives its node-local load balancer the addresses in its profile, and gets later ones only through that balancer. */
+export const waitForApiAddress = stage(
+    PUBLISHING,
+    ({ timeouts }) => timeouts.api,
+    async (restoration: Restoration, deadline: Deadline) => {
+        await untilDone<true>(
+            restoration,
+            { stage: PUBLISHING, advice: CHECK_CONTROLLER, deadline },
+            async (cluster) => {
+                if (apiAccessOf(cluster.config) !== "node-local") return { done: true };
+                const profile = await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, restoration.plan.version);
+                const isCurrent =
+                    profile === undefined || shareAddress(profile.apiServers, cluster.helperFacts.addresses);
+                return isCurrent
+                    ? { done: true }
+                    : { seen: `the worker profile still lists ${profile.apiServers.join(", ")}` };
+            },
+        );
+    },
+);
+
+export const waitForRestored = milestone(
+    SERVING,
+    ({ timeouts }) => timeouts.api,
+    async (restoration: Restoration, deadline: Deadline) => {
+        await untilDone<true>(restoration, { stage: SERVING, advice: CHECK_CONTROLLER, deadline }, async ({ kube }) =>
+            (await kube.isReady("/readyz")) ? { done: true } : { seen: "its API server is not ready" },
+        );
+    },
+);
+
+/** Restarts k0s, which leaves the worker's containers and volumes alone, and waits for the new kubelet to renew its Lease. */
+export const redirectWorker = milestone(
+    REDIRECTING,
+    ({ timeouts }) => timeouts.ready,
+    async (worker: Machine, restoration: Restoration, deadline: Deadline) => {
+        const { target, inputs, hostFacts } = worker;
+        const path = `${inputs.dataDir}/kubelet.conf`;
+        const server = newServerFor(worker, restoration);
+        const current = (await target.readFile(path, deadline))?.toString() ?? "";
+        const kubeconfig = server === undefined ? current : withServer(current, server);
+        if (kubeconfig === undefined)
+            throw new RefusedError({
+                stage: REDIRECTING,
+                host: target.address,
+                what: `${path} does not name exactly one server`,
+            });
+        await target.service("stop", "worker", deadline);
+        if (kubeconfig !== current) await target.writeFile(path, kubeconfig, 0o600, deadline);
+
+        const name = registeredName(hostFacts);
+        const advice = `Check \`journalctl -u k0sworker\` on ${target.address}, then run the command again.`;
+        const waiting = { stage: REDIRECTING, advice, deadline };
+        const renewTime = async ({ kube }: ClusterConnection): Promise<string | undefined> =>
+            (await kube.lease(NODE_LEASES, name))?.renewTime;
+        const before = await untilDone(restoration, waiting, async (cluster) => ({ done: await renewTime(cluster) }));
+        await target.service("start", "worker", deadline);
+        await untilDone<true>(restoration, waiting, async (cluster) => {
+            const isBack = (await renewTime(cluster)) !== before && (await cluster.kube.node(name)) !== undefined;
+            return isBack ? { done: true } : { seen: `the kubelet of ${name} has not renewed its Lease` };
+        });
+        await dropOldClaims(worker, restoration, deadline);
+        return server === undefined ? "restarted" : `to ${server}`;
+    },
+);
+
+/** undefined if the worker keeps its server, which may be the user's load balancer (safety.md 13). */
+function newServerFor(
+    { hostFacts: { apiServer = "" } }: Machine,
+    { archive, plan, peerAddress }: Restoration,
+): string | undefined {
+    const { config, facts } = archive;
+    const access = apiAccessOf(config);
+    const controllers = [...formerAddresses(plan).flat(), ...facts.members.map(({ address }) => address)];
+    const usesController = shareAddress(
+        [normalAddress(splitHostPort(apiServer.replace(/^https:\/\/|\/$/g, ""), 0).host)],
+        controllers,
+    );
+    if (access !== "node-local" && !usesController) return undefined;
+    const { host, port } = apiServerOf(config, peerAddress);
+    return `https://${withPort({ host: access === "external" ? host : peerAddress, port })}`;
+}

@@ -1,0 +1,39 @@
+import type { Archive } from "../../adapters/backup/archive";
+import type { OpenHost } from "../../cluster/shared-controller";
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { MkeError, reasonOf } from "../../basics/errors";
+import { silentLog } from "../../basics/log";
+import { type ClusterConnection, connectCluster } from "../../cluster/helper";
+import type { RestorePlan } from "../../decide/plans/plan-restore";
+import type { Installation } from "../operation";
+
+/** The controller on which a backup is restored. */
+export interface Restoration extends Installation {
+    readonly archive: Archive;
+    readonly plan: RestorePlan;
+    readonly openHost: OpenHost;
+}
+
+/** Repeats an idempotent action on the restored cluster until it is done. The API may be unavailable at any point. */
+export function untilDone<T>(
+    { inputs, archive, openHost }: Restoration,
+    { stage, advice, deadline }: { readonly stage: string; readonly advice: string; readonly deadline: Deadline },
+    action: (cluster: ClusterConnection) => Promise<Look<T>>,
+): Promise<T> {
+    const { host, connection, dataDir, k0s } = inputs;
+    const { clusterId, caFingerprint } = archive.facts;
+    const request = {
+        ...{ candidates: [{ host, connection }], target: undefined, pins: { clusterId, caFingerprint } },
+        ...{ openHost, log: silentLog, dataDir, k0sPath: k0s.installPath },
+    };
+    const look = async (): Promise<Look<T>> => {
+        try {
+            const cluster = await connectCluster(request, deadline);
+            return await action(cluster).finally(() => cluster.close());
+        } catch (error) {
+            if (error instanceof MkeError) return { seen: error.details.output || reasonOf(error) };
+            throw error;
+        }
+    };
+    return waitFor({ stage, host, deadline, look, maxInterval: 2000, advice });
+}

@@ -1,0 +1,213 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { type Entry, pack, unpack } from "../../provider/adapters/backup/tar";
+import { restoredFlags } from "../../provider/adapters/k0s/restored-flags";
+import { encryptWithPassphrase } from "../../provider/adapters/local/age";
+import { completeInputs } from "../../provider/inputs/check";
+import { writesIn } from "../scenes/e2e/scene";
+import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
+import { failFast } from "../world/sim/fail-fast";
+import { publishRelease } from "../world/sim/release";
+import { differences } from "../world/soak/convergence";
+import { etcdSnapshot } from "../world/support/etcd-snapshot";
+import { type Ended, HostsFolder, pulumiMke } from "./command";
+
+const OLD = ["c1", "c2", "c3"];
+const KEY = "/etc/k0s/encryption.yaml";
+const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
+const CONFIG = {
+    spec: {
+        api: { extraArgs: { "encryption-provider-config": KEY } },
+        network: { nodeLocalLoadBalancing: { enabled: true } },
+    },
+};
+
+describe("pulumi-mke restore", function () {
+    this.timeout("2m");
+    let sim: Simulation;
+    let folder: HostsFolder;
+    let archive: string;
+    const addressOf = (name: string): string => sim.find(name).address;
+    const entryOf = (name: string): object => ({ host: addressOf(name), connection: { dialErrorLimit: 1 } });
+    const hostsFile = (controllers = OLD): string =>
+        folder.write(sim, { controllers: controllers.map(entryOf), workers: [addressOf("w1")] });
+    const gone = (...names: string[]): string[] => names.flatMap((name) => ["--gone", addressOf(name)]);
+    const confirmed = (): string[] => ["--confirm", sim.cluster.id];
+    const lose = (...names: string[]): void => names.forEach((name) => sim.find(name).powerOff());
+    const restore = (on: string, flags: readonly string[], file = hostsFile()): Promise<Ended> =>
+        pulumiMke(["restore", file, "--from", archive, "--on", addressOf(on), ...flags]);
+
+    async function assertUnchanged(run: () => Promise<Ended>, code: number, expected: RegExp): Promise<void> {
+        const since = sim.events.length;
+        const ended = await run();
+        assert.match(ended.stdout + ended.stderr, expected);
+        assert.deepEqual([ended.code, writesIn(sim, since)], [code, []]);
+    }
+
+    async function editArchive(edit: (entry: Entry) => Entry[]): Promise<void> {
+        writeFileSync(
+            archive,
+            Buffer.concat([...pack((await unpack([gunzipSync(readFileSync(archive))])).flatMap(edit))]),
+        );
+    }
+
+    beforeEach(async () => {
+        sim = await startSimulation({ speed: 200, wobble: false });
+        folder = new HostsFolder();
+        [...OLD, "c4", "c5", "w1"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        failFast(sim);
+        publishRelease(sim, K0S_VERSION);
+        for (const name of OLD) sim.find(name).files.write(KEY, "key", 0o640);
+        sim.find("c1").files.own(KEY, { user: "kube-apiserver", group: "root", mode: 0o640 });
+        sim.bootstrapController("c1", CONFIG, { flags: ["--profile=lab"] });
+        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker", CONFIG);
+        sim.addSettled("w1", "worker");
+        const labels = { "app.kubernetes.io/managed-by": "pulumi-mke" };
+        sim.cluster.store.create(RESOURCES.leases, {
+            metadata: { name: "pulumi-mke-control-plane", namespace: "kube-system", labels },
+            spec: {},
+        });
+        archive =
+            (await pulumiMke(["backup", hostsFile(), "--to", folder.path, "--unencrypted"])).stdout.split(" ")[0] ?? "";
+    });
+
+    afterEach(async () => {
+        Reflect.deleteProperty(process.env, PASSPHRASE);
+        folder.remove();
+        await sim.close();
+    });
+
+    it("prints the plan, the backup's age and the loss without --confirm, and changes nothing", async () => {
+        lose("c1", "c2");
+        const plan =
+            /0 minutes ago[^]*Will be lost[^]*reset the controllers 10.77.0.13[^]*probably newer[^]*add --confirm [\w-]{36}/;
+        await assertUnchanged(() => restore("c4", gone("c1", "c2")), 0, plan);
+    });
+
+    it("restores an encrypted archive on a new machine, fences the survivor and redirects the worker", async () => {
+        writeFileSync(
+            archive,
+            await buffer(await encryptWithPassphrase(Readable.from([readFileSync(archive)]), "right")),
+        );
+        lose("c1", "c2");
+        const run = (): Promise<Ended> => restore("c4", [...gone("c1", "c2"), ...confirmed()]);
+        await assertUnchanged(run, 4, /PULUMI_MKE_BACKUP_PASSPHRASE is not set/);
+        process.env[PASSPHRASE] = "wrong";
+        await assertUnchanged(run, 4, /the passphrase is wrong/);
+        process.env[PASSPHRASE] = "right";
+        const { code, stderr } = await run();
+        assert.equal(code, 0, stderr);
+
+        await sim.pass(60);
+        assert.deepEqual(differences(sim, ["c4", "w1"]), []);
+        assert.deepEqual(sim.cluster.store.list(RESOURCES.leases, "kube-system"), []);
+        const { files, units } = sim.find("c4");
+        assert.deepEqual([files.text(KEY), files.owner(KEY).user], ["key", "kube-apiserver"]);
+        for (const flag of ["--profile=lab", "--token-file=/etc/k0s/k0stoken"])
+            assert.ok(units.installed?.args.includes(flag), flag);
+        assert.equal(sim.find("c3").units.installed, undefined);
+        assert.match(sim.find("c3").files.inventory().join("\n"), /preserved\/.*\/member\/snap\/db/);
+        sim.assertInvariants(/had no quorum/);
+    });
+
+    it("restores an archive without a manifest on the surviving controller", async () => {
+        await editArchive((entry) => (entry.path === "pulumi-mke/manifest.json" ? [] : [entry]));
+        lose("c1", "c2");
+        const { code, stderr } = await restore("c3", [...gone("c1", "c2"), ...confirmed()]);
+        assert.equal(code, 0, stderr);
+        await sim.pass(60);
+        assert.deepEqual(differences(sim, ["c3", "w1"]), []);
+    });
+
+    it("refuses while etcd has quorum", async () => {
+        lose("c1");
+        await assertUnchanged(
+            () => restore("c4", [...gone("c1"), ...confirmed()]),
+            3,
+            /etcd has quorum on 10.77.0.12, 10.77.0.13/,
+        );
+    });
+
+    it("refuses unless every unreachable member is declared gone, even one that the file does not list", async () => {
+        lose(...OLD);
+        await assertUnchanged(
+            () => restore("c4", [...gone("c1"), ...confirmed()], hostsFile(["c1", "c2"])),
+            3,
+            /`--gone 10.77.0.12 --gone 10.77.0.13`/,
+        );
+    });
+
+    it("refuses if a controller that is declared gone still runs", async () => {
+        await assertUnchanged(
+            () => restore("c4", [...gone(...OLD), ...confirmed()], hostsFile(["c4"])),
+            3,
+            /still running at /,
+        );
+    });
+
+    it("refuses a second restore beside one that the file does not list", async () => {
+        lose(...OLD);
+        assert.equal((await restore("c4", [...gone(...OLD), ...confirmed()])).code, 0);
+        await assertUnchanged(() => restore("c5", [...gone(...OLD), ...confirmed()]), 3, /still running at 10.77.0.14/);
+    });
+
+    it("refuses another cluster ID in --confirm, another k0s version, and a host of another cluster", async () => {
+        lose(...OLD);
+        await assertUnchanged(() => restore("c4", [...gone(...OLD), "--confirm", "yes"]), 3, /not yes/);
+        await assertUnchanged(
+            () => restore("c4", [...gone(...OLD), "--k0s-version", "v1.35.5+k0s.0"]),
+            3,
+            /was taken with k0s v1.36/,
+        );
+        sim.bootstrapController("c5");
+        await assertUnchanged(
+            () => restore("c5", [...gone(...OLD), ...confirmed()]),
+            3,
+            /has the CA of another cluster/,
+        );
+    });
+
+    it("refuses a backup of MKE", async () => {
+        const keys = [
+            ["/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com", "{}"],
+        ] as const;
+        const content = etcdSnapshot({ clusterId: sim.cluster.id, members: [], keys });
+        await editArchive((entry) => [entry.path === "etcd-snapshot.db" ? { ...entry, content } : entry]);
+        lose(...OLD);
+        await assertUnchanged(() => restore("c4", [...gone(...OLD), ...confirmed()]), 3, /mkectl restore/);
+    });
+
+    it("rejects an incomplete or truncated archive", async () => {
+        await editArchive((entry) => (entry.path === "pki/ca.key" ? [] : [entry]));
+        await assertUnchanged(() => restore("c4", confirmed()), 4, /it lacks pki\/ca.key/);
+        writeFileSync(archive, readFileSync(archive).subarray(0, -5));
+        await assertUnchanged(() => restore("c4", confirmed()), 4, /it is damaged/);
+    });
+});
+
+describe("the flags of a restored controller", () => {
+    it("are the backed-up controller's, without its name and address, and the inputs take precedence", () => {
+        const inputs = completeInputs("controller", {
+            host: "10.0.0.9",
+            cluster: { controllers: [] },
+            installFlags: ["--profile=new"],
+        });
+        const archived = [
+            "-c",
+            "/root/k0s.yaml",
+            "--profile=old",
+            "--no-taints=true",
+            "--kubelet-extra-args=--node-ip=10.0.0.1 --v=2 --hostname-override=c1",
+        ];
+        assert.deepEqual(restoredFlags(inputs, "10.0.0.9", archived).slice(3), [
+            "--enable-worker",
+            "--kubelet-extra-args=--v=2",
+            "--no-taints=true",
+            "--profile=new",
+        ]);
+    });
+});
