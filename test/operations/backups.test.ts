@@ -53,7 +53,13 @@ describe("the backups of a resource, on a simulated cluster", function () {
     const names = (list: readonly string[]): string[] =>
         list.map((name) => name.replace(/\d{8}T\d{6}Z/, "time")).sort();
     const membersIn = (archive: Buffer): string[] =>
-        (JSON.parse(gunzipSync(archive).toString()) as { members: string[] }).members.sort();
+        [
+            ...gunzipSync(archive)
+                .toString()
+                .matchAll(/"name":"(\w+)","peerURLs"/g),
+        ]
+            .map(([, name = ""]) => name)
+            .sort();
 
     it("stay on the controller that helped", async () => {
         const { id, outs } = await create();
