@@ -33,6 +33,9 @@ const registries = new WeakMap<object, Dependents>();
 export class Dependents {
     private readonly entries: Entry[] = [];
 
+    /** A bootstrap or an upgrade needs all workers. Otherwise only those are carried that may replace a dead node, which must not block a join. */
+    constructor(private readonly needsAllWorkers: boolean) {}
+
     /** The list that a worker or a pool belongs in, if any. */
     static of(cluster: object, { parent, dependsOn }: pulumi.ResourceOptions = {}): Dependents | undefined {
         return [cluster, parent, dependsOn].flat().flatMap((link) => (link && registries.get(link)) ?? [])[0];
@@ -43,6 +46,7 @@ export class Dependents {
     }
 
     add(kind: NodeKind, name: string, args: DependentArgs, opts: pulumi.ResourceOptions = {}): void {
+        if (kind === "worker" && !this.needsAllWorkers && args.onUnreachable === undefined) return;
         // The engine would not use these inputs.
         if (opts.ignoreChanges?.some((path) => /^(\*|k0s|upgrade|host)(\W|$)/.test(path)) === true) return;
         this.entries.push({ kind, owner: ownerIn(name, opts.parent), args });

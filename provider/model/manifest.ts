@@ -63,7 +63,7 @@ export interface DeclaredNode {
 
 /** What a run knows about the nodes that it removes. */
 export interface Departures {
-    /** Names of the Nodes whose removal or rebuild is running. */
+    /** Names of the Nodes that another operation of this run is removing, rebuilding or starting. */
     readonly inFlight: readonly string[];
     /** Empty if the provider has not seen the program. */
     readonly declared: readonly DeclaredNode[];

@@ -79,9 +79,7 @@ export const addController = pipeline(
 export const continueController = pipeline((operation: HostOperation, own: Member) => {
     const others = idsOf(operation).filter((id) => id !== own.id);
     const memberId = new Result(own.id);
-    const planned = upgradeByJoin(operation.inputs, operation.clusterFacts);
-    // The program's version may have changed since the binary was installed.
-    const upgrade = planned?.to === operation.hostFacts.binary?.version ? planned : undefined;
+    const upgrade = installedUpgrade(operation);
     return [
         () => (operation.progress.memberId = own.id),
         upgrade && step(permitMixedVersions, upgrade.to),
@@ -92,12 +90,28 @@ export const continueController = pipeline((operation: HostOperation, own: Membe
     ];
 });
 
-/** Verifies that the new voter belongs to this cluster, and marks it. */
+/** Completes a join that released the lock while its Node was starting. */
+export const completeController = pipeline((operation: HostOperation, { id }: Member) => [
+    () => (operation.progress.memberId = id),
+    step(finishNode, id, installedUpgrade(operation)),
+]);
+
+/** The program's version may have changed since the binary was installed. */
+function installedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): UpgradeByJoin | undefined {
+    const planned = upgradeByJoin(inputs, clusterFacts);
+    return planned?.to === hostFacts.binary?.version ? planned : undefined;
+}
+
+/** Verifies that the new voter belongs to this cluster. From then on, the next controller may join. */
 const finishJoin = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     shortenLock,
     step(verifyEtcdCluster, memberId),
     waitForApi,
     step(waitForEtcdMemberObject, memberId),
+    pipeline(({ yieldsLock }: HostOperation) => yieldsLock?.() !== true && step(finishNode, memberId, upgrade)),
+]);
+
+const finishNode = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     waitForNode,
     upgrade && step(verifyVersion, upgrade),
     proveLock,

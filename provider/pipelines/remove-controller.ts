@@ -1,6 +1,7 @@
 import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { defined } from "../basics/defined";
+import type { Leaver } from "../decide/state/controller-lease";
 import type { Member } from "../model/cluster";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
@@ -10,6 +11,7 @@ import {
     deleteControlNode,
     deleteEtcdMember,
     deleteRenamed,
+    releaseLeadership,
     waitUntilMarkedLeft,
 } from "../stages/membership/delete-objects";
 import { deleteNode } from "../stages/node/delete-node";
@@ -65,31 +67,31 @@ function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
     return steps.order === "object-first" || (member === undefined && object?.joined === "False");
 }
 
-const leaveAndReset = pipeline(
-    ({ clusterFacts, inputs }: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
-        const { member, steps } = removal;
-        // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
-        const hasDied = watch?.hasEnded === true;
-        // The leave protocol differs between k0s versions (observed.md 11).
-        const byId = hasDied || clusterFacts.upgrade !== undefined;
-        return [
-            stretchLock,
-            member && [
-                step(leaveEtcd, byId ? { ...removal, howToLeave: "member-remove" } : removal, member),
-                step(proveLeft, member.id),
-            ],
-            steps.order === "leave-first" && step(waitUntilMarked, removal),
-            proveLock,
-            // A controller whose join at a new version failed may have left the record, although the versions never differed.
-            (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
-            // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
-            concurrently(
-                !isObjectFirst(removal) && step(deleteObject, removal),
-                step(tearDown, removal, hasDied || steps.order === "leave-first"),
-            ),
-        ];
-    },
-);
+const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
+    const { clusterFacts, inputs } = operation;
+    const { member, steps } = removal;
+    // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
+    const hasDied = watch?.hasEnded === true;
+    // The leave protocol differs between k0s versions (observed.md 11).
+    const byId = hasDied || clusterFacts.upgrade !== undefined;
+    return [
+        stretchLock,
+        member && [
+            step(leaveEtcd, byId ? { ...removal, howToLeave: "member-remove" } : removal, member),
+            step(proveLeft, member.id),
+            (byId || removal.howToLeave === "member-remove") && step(releaseLeadership, leaverOf(operation, removal)),
+        ],
+        steps.order === "leave-first" && step(waitUntilMarked, removal),
+        proveLock,
+        // A controller whose join at a new version failed may have left the record, although the versions never differed.
+        (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
+        // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
+        concurrently(
+            !isObjectFirst(removal) && step(deleteObject, removal),
+            step(tearDown, removal, hasDied || steps.order === "leave-first"),
+        ),
+    ];
+});
 
 const leaveEtcd = pipeline((_: Operation, { host, object, steps, howToLeave }: ControllerRemoval, member: Member) => [
     steps.leave === "wait-left" && step(waitUntilLeft, member),
@@ -111,7 +113,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, dra
         proveLock,
         node && step(deleteNode, node),
         controlNode && step(deleteControlNode, controlNode),
-        step(deleteControllerLeases, { memberId: member?.id, object, names: namesOf(operation, removal) }),
+        step(deleteControllerLeases, leaverOf(operation, removal)),
         on(host, [
             member && [step(proveLeft, member.id), step(deleteRenamed, member, object)],
             () => operation.held.prove(),
@@ -134,7 +136,7 @@ const deleteObject = pipeline((_: Operation, removal: ControllerRemoval) => {
     return [steps.order === "object-first" && step(waitUntilMarked, removal), step(deleteEtcdMember, object)];
 });
 
-/** All by which its k0s may have gone. */
-function namesOf({ nodeName }: Operation, { host, object, controlNode }: ControllerRemoval): string[] {
-    return [nodeName, host?.hostFacts.hostName, object?.name, controlNode?.name].filter((name) => name !== undefined);
+function leaverOf({ nodeName }: Operation, { host, member, object, controlNode }: ControllerRemoval): Leaver {
+    const names = [nodeName, host?.hostFacts.hostName, object?.name, controlNode?.name];
+    return { memberId: member?.id, object, names: names.filter((name) => name !== undefined) };
 }

@@ -24,6 +24,8 @@ export interface TrackedNode {
     blockedBy?: readonly string[];
     /** The update may remove the Node and add it again. */
     mayRebuild?: boolean;
+    /** The controller has joined etcd, and waits for its Node without the lock. */
+    isStarting?: boolean;
 }
 
 const POLLING = { interval: 50, maxInterval: 500 };
@@ -78,10 +80,11 @@ export class InFlight {
             .map(nameOf);
     }
 
-    /** Nodes that are being removed or rebuilt. Health checks of other operations ignore them. */
+    /** Nodes that are being removed or rebuilt, or are starting without a lock. Health checks of other operations ignore them. */
     departingNodes(clusterId: string): string[] {
         return [...this.actions]
-            .filter(([node, action]) => node.state.clusterId === clusterId && (action === "remove" || node.mayRebuild))
+            .filter(([{ state }]) => state.clusterId === clusterId)
+            .filter(([node, action]) => action === "remove" || node.mayRebuild === true || node.isStarting === true)
             .map(([node]) => nameOf(node));
     }
 
@@ -113,12 +116,14 @@ export class InFlight {
         return () => this.timesRemoved(host) !== before;
     }
 
-    /** True if another controller is being added to a cluster that lists one of the same controllers. */
-    isAddingController({ host, cluster }: NodeInputs): boolean {
-        const listed = new Set(cluster.controllers.map((one) => one.host));
-        return this.controllers("add").some(
-            ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
-        );
+    isAddingController(inputs: NodeInputs): boolean {
+        return this.addedBeside(inputs).length > 0;
+    }
+
+    /** True if another controller has yet to join. Only one at a time waits without the lock, so a shared fault reaches at most two. */
+    mayYieldLock(inputs: NodeInputs): boolean {
+        const others = this.addedBeside(inputs);
+        return others.some(({ state }) => state.memberId === undefined) && !others.some(({ isStarting }) => isStarting);
     }
 
     /** Records that this machine is going to join. The first machine with an ID keeps the claim. */
@@ -134,6 +139,14 @@ export class InFlight {
 
     hasClaimed(hosts: readonly string[]): boolean {
         return [...this.claimed.values()].some((host) => shareAddress(addressesOf(host), hosts));
+    }
+
+    /** The other controllers that are being added to a cluster that lists one of the same controllers. */
+    private addedBeside({ host, cluster }: NodeInputs): TrackedNode[] {
+        const listed = new Set(cluster.controllers.map((one) => one.host));
+        return this.controllers("add").filter(
+            ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
+        );
     }
 
     private running(action: Action): TrackedNode[] {

@@ -16,6 +16,8 @@ type Phase = "queued" | "preparing" | "upgrading" | "blocked";
 export class Rollout {
     /** The first node that failed. No further upgrade or restart of a healthy node starts in this run. */
     failedAt: string | undefined;
+    /** A controller whose join failed after it had become a voter. No further controller joins in this run. */
+    failedJoin: string | undefined;
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();

@@ -63,6 +63,8 @@ export interface Progress {
     memberId?: bigint;
     /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */
     failingBefore?: readonly string[];
+    /** The last Lease renewal and status report of the previous kubelet, read after it had exited. */
+    oldKubelet?: { readonly renewTime: string; readonly reportedAt: string } | undefined;
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }
@@ -77,6 +79,8 @@ export interface HostOperation extends Operation {
     readonly hostFacts: HostFacts;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetched?: string | undefined;
+    /** Called once a new controller votes. If it returns true, the pipeline ends there, and a later round completes the join. */
+    readonly yieldsLock?: () => boolean;
     /** For the state: set if `inputs` has discovered or default directories that differ from the program's. */
     readonly directories?: Directories | undefined;
 }

@@ -118,7 +118,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
         const minControllers = args.cluster?.minControllers;
-        const dependents = new Dependents();
+        const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const place of places.slice(1))
             dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });
         declareIntent(this, {
@@ -148,7 +148,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = onceAllAreThere(cluster, [...nodes.values()]);
-        if (bootstrap || args.upgrade !== undefined) dependents.includeWorkersOf(this, this.cluster);
+        dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = driftOf(this.nodes);
         // The engine deletes nothing before the program has finished, which waits for a component's outputs.

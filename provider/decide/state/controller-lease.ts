@@ -19,6 +19,17 @@ export function leasesLeftBy({ memberId, object, names }: Leaver, cluster: Clust
     return [...new Set(own)].filter((lease) => !taken.includes(lease));
 }
 
+/** The other Leases of the k0s process that holds one of `own`. k0s uses one identity for all its Leases. */
+export function electionsWonBy<Lease extends { readonly name: string; readonly holder: string }>(
+    own: readonly string[],
+    leases: readonly Lease[],
+): Lease[] {
+    const holders = leases
+        .filter(({ name, holder }) => own.includes(name) && holder !== "")
+        .map(({ holder }) => holder);
+    return leases.filter(({ name, holder }) => holders.includes(holder) && !own.includes(name));
+}
+
 function leasesOfOthers(
     memberId: bigint | undefined,
     { members, etcdMembers, nodes }: Pick<ClusterFacts, "members" | "etcdMembers" | "nodes">,

@@ -12,11 +12,11 @@ import type { HostOperation } from "../../stages/operation";
 import { InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
 import { bootstrapWith } from "../bootstrap/first-controller";
 import { foundHalfMade } from "../found";
-import { reconcile } from "../reconcile/loop";
 import { newNode, type Node } from "../reconcile/session";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { reportVersion } from "../upgrade/rolling-upgrade";
-import { idOf, type Joined, joinTask } from "./join";
+import { idOf, type Joined } from "./join";
+import { joinOverlapping } from "./overlap";
 import { Prefetch } from "./prefetch";
 
 const REMOVED_FIRST =
@@ -49,7 +49,7 @@ async function add(node: NewNode, given: GivenInputs, prefetch: Prefetch): Promi
         const outs = outputsOf(given, foundHalfMade(operation));
         return new InitFailure({ id: idOf(operation), inputs: withLogins(given), outs, error });
     };
-    return reconcile(node, joinTask(run, { failed, prefetch })).catch((error: unknown) => {
+    return joinOverlapping(node, { failed, prefetch }).catch((error: unknown) => {
         throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });
 }

@@ -6,14 +6,15 @@ import { resourceId } from "../../decide/host/names";
 import { unsealedWarning } from "../../decide/plans/bootstrap";
 import type { AddPlan, LeaveAlone } from "../../decide/plans/plan";
 import { permissionAdvice, predecessorsOf, type Succession, withoutNodes } from "../../decide/plans/predecessors";
-import type { Refusal } from "../../decide/plans/refusal";
+import { type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "../../decide/tasks/add";
-import type { Facts } from "../../decide/tasks/facts";
+import { type Facts, hasBegun } from "../../decide/tasks/facts";
 import type { KnownSettings, Origin } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import type { FoundOutputs } from "../../model/outputs";
+import { completeController } from "../../pipelines/add-controller";
 import { addNode } from "../../pipelines/add-node";
 import { checkBeforeJoin } from "../../pipelines/before-join";
 import { undoJoin } from "../../pipelines/undo-join";
@@ -22,7 +23,7 @@ import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
 import { planConfiguration } from "../../stages/files/sync-configuration";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
-import { finishOperation } from "../found";
+import { finishOperation, foundHalfMade } from "../found";
 import { replan } from "../reconcile/loop";
 import { controllersOf, hostOperationOf, type PoolRound } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
@@ -40,6 +41,10 @@ export interface JoinOptions {
     readonly prefetch?: Prefetch;
     /** The node replaces a dead one, so other broken nodes do not block it. */
     readonly isRepair?: boolean;
+    /** Decides whether a new voter releases the lock while its Node starts. Default: never. */
+    readonly yieldsLock?: (operation: HostOperation) => boolean;
+    /** An earlier round of this join has released the lock. */
+    readonly hasYielded?: true;
 }
 
 export interface Joined {
@@ -93,6 +98,12 @@ async function checkSuccessor(round: Round<AddOnHost>): Promise<void> {
 /** Joins a node that may be the successor of a dead one (safety.md 25). */
 async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
     const { session, facts, plan } = round;
+    const { failedJoin } = session.run.rolloutOf(facts.cluster.helper.clusterId);
+    if (failedJoin !== undefined && facts.inputs.role !== "worker") {
+        const advice = `Fix the error of ${failedJoin}, then run \`pulumi up\` again.`;
+        const refusal = refuse(`the rollout stopped, because ${failedJoin} has not completed its join`, []);
+        throw refusedBy({ ...refusal, advice, begun: hasBegun(facts) }, facts.inputs.host);
+    }
     await warnOfTightLimit(session, facts.cluster, plan.undo?.member);
     const succession = successionOf(session.run, facts);
     const predecessors = predecessorsOf(succession, facts.cluster);
@@ -131,17 +142,26 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
     const { node, run, log } = session;
     const isRepair = options.isRepair === true;
     let operation = hostOperationOf(round, { isRepair });
+    const turn = { isYielded: false };
+    const yieldsLock = (): boolean => (turn.isYielded = options.yieldsLock?.(operation) === true);
     const runPipeline = (subject: HostOperation, steps: AddPlan, given?: KnownSettings): Promise<void> =>
-        addNode(subject, steps, subject.kind === "controller" ? controllersOf(subject, run) : [], given);
+        addNode(
+            { ...subject, yieldsLock },
+            steps,
+            subject.kind === "controller" ? controllersOf(subject, run) : [],
+            given,
+        );
     // A join compares versions itself, once the host is checked.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseWhileVersionsMove(operation);
     const origin = facts.state.origin ?? originOf(plan);
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
     try {
-        plan.notes.forEach((note) => log.line(note));
+        if (options.hasYielded !== true) plan.notes.forEach((note) => log.line(note));
         const warning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
         if (warning !== undefined) log.line(warning, "quiet");
-        if (plan.undo === undefined) {
+        if (options.hasYielded === true && plan.steps.kind === "continue-controller") {
+            await completeController(operation, plan.steps.own);
+        } else if (plan.undo === undefined) {
             await runPipeline({ ...operation, prefetched: options.prefetch?.pathFor(operation) }, plan, options.given);
         } else {
             await undoJoin(operation, plan.undo);
@@ -150,6 +170,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
             operation = hostOperationOf(afresh, { isRepair });
             await runPipeline(operation, afresh.plan);
         }
+        if (turn.isYielded) return { id: idOf(operation), found: foundHalfMade(operation) };
         const found = await finishOperation(operation, run);
         if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
         const unsealed = unsealedWarning(operation.hostFacts);

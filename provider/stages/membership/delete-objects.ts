@@ -1,14 +1,15 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
+import { optional } from "../../basics/optional";
 import { shareAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
-import { type Leaver, leasesLeftBy } from "../../decide/state/controller-lease";
+import { electionsWonBy, leasesLeftBy, type Leaver } from "../../decide/state/controller-lease";
 import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { proveLock } from "../prove-lock";
-import { type Outcome, stage, withWarning, action } from "../stage";
+import { action, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const MARKED = "waiting for Joined=False";
@@ -138,6 +139,26 @@ export async function deleteRenamed(
         await deleteControllerLeases(operation, { memberId: member.id, object, names: [object.name] });
     }
 }
+
+/**
+ * A controller that is removed by ID loses its etcd before it can release its leader election Leases. Until they expire, a minute later,
+ * no k0s updates EtcdMembers or the API's endpoints (observed.md 3). Must run after the leave is proven.
+ */
+export const releaseLeadership = stage(
+    "releasing k0s's leadership",
+    COMMAND_SECONDS,
+    async ({ cluster: { kube }, clusterFacts, held }: Operation, leaver: Leaver) => {
+        const leases = electionsWonBy(
+            leasesLeftBy(leaver, clusterFacts),
+            (await optional(kube.leases(NODE_LEASES))) ?? [],
+        );
+        if (leases.length === 0) return nothingToDo("it is not the leader");
+        await held.prove();
+        for (const { name, resourceVersion } of leases)
+            await optional(kube.deleteLease(NODE_LEASES, name, resourceVersion));
+        return leases.map(({ name }) => name).join(", ");
+    },
+);
 
 /** Only after the leave is proven: the k0s leader waits for ever for a lease that is missing (observed.md 2). */
 export const deleteControllerLeases = action(

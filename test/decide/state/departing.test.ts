@@ -37,6 +37,12 @@ describe("broken nodes that a run removes", () => {
         assert.deepEqual(exempt({ declared: [declare("w9")] }, "controller"), { nodeNames: ["w1"], memberIds: [] });
     });
 
+    it("include a declared worker whose host is another machine now", () => {
+        const onMachine = (machineId: string) => exempt({ declared: [declare("w1", { machineId })] }, "controller");
+        assert.deepEqual(onMachine("machine-new").nodeNames, ["w1"]);
+        assert.deepEqual(onMachine("machine-w1").nodeNames, []);
+    });
+
     it("are not inferred if the provider has not seen the program", () => {
         assert.deepEqual(exempt({}).nodeNames, []);
     });

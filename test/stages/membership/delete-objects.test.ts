@@ -5,6 +5,7 @@ import {
     deleteControllerLeases,
     deleteControlNode,
     deleteEtcdMember,
+    releaseLeadership,
     waitUntilMarkedLeft,
 } from "../../../provider/stages/membership/delete-objects";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
@@ -128,5 +129,30 @@ describe("the other objects of a node", () => {
         const world = scene();
         await deleteControllerLeases(world.operation, { memberId: memberId("c3"), object, names: ["c3"] });
         assert.deepEqual(world.calls, ["lock prove", "kube deleteLease kube-node-lease k0s-ctrl-c3"]);
+    });
+});
+
+describe("the leader election Leases of a controller that was removed by ID", () => {
+    async function released(holders: Record<string, string>): Promise<string[]> {
+        const { lease } = scene().operation.held;
+        const leases = Object.entries(holders).map(([name, holder]) => ({ ...lease, name, holder }));
+        const world = left({ kube: { leases: async () => leases } });
+        await releaseLeadership(world.operation, { memberId: memberId("c3"), object: undefined, names: ["c3"] });
+        return deletions(world).map((call) => call.split(" ")[3] ?? "");
+    }
+
+    it("are deleted if its own k0s holds them", async () => {
+        const holders = {
+            "k0s-ctrl-c3": "three",
+            "k0s-ctrl-c1": "one",
+            "k0s-endpoint-reconciler": "three",
+            other: "one",
+        };
+        assert.deepEqual(await released(holders), ["k0s-endpoint-reconciler"]);
+    });
+
+    it("stay if another controller leads, or if nothing identifies its k0s", async () => {
+        assert.deepEqual(await released({ "k0s-ctrl-c3": "three", "k0s-endpoint-reconciler": "one" }), []);
+        assert.deepEqual(await released({ "k0s-ctrl-c3": "", "k0s-endpoint-reconciler": "" }), []);
     });
 });

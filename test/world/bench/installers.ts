@@ -1,4 +1,5 @@
 /** Three ways to bootstrap and upgrade the same lab machines. */
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -31,7 +32,7 @@ export function withPulumi(layout: Layout, engine: Engine): Installer {
     return { name: "pulumi up", bootstrap: up, upgrade: up };
 }
 
-export function withK0sctl({ controllers, workers }: Layout, k0sctl: string, folder: string): Installer {
+export function withK0sctl({ controllers, workers, nodeLocal }: Layout, k0sctl: string, folder: string): Installer {
     const apply = async ({ localPath, version }: K0sBinary): Promise<void> => {
         const hosts = [...controllers, ...workers].map((machine) => ({
             role: workers.includes(machine) ? "worker" : "controller+worker",
@@ -41,7 +42,7 @@ export function withK0sctl({ controllers, workers }: Layout, k0sctl: string, fol
             uploadBinary: true,
             k0sBinaryPath: localPath,
         }));
-        const spec = { hosts, k0s: { version, config: await clusterConfig() } };
+        const spec = { hosts, k0s: { version, config: await clusterConfig(nodeLocal) } };
         const file = join(folder, "k0sctl.yaml");
         await writeFile(file, JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec }));
         const env = {
@@ -80,11 +81,22 @@ export function withScript({ controllers, workers }: Layout): Installer {
     };
 }
 
-/** The tools return at different points, so each is timed until all Nodes are Ready at the new version. */
-export function untilAllReady({ controllers, workers }: Layout, { version }: K0sBinary): Promise<void> {
-    const ready = `k0s kubectl get nodes | grep ' Ready ' | grep -cF ${minorOf(version)}`;
+/** The tools return at different points, so each is timed until every k0s runs the version and all Nodes and system pods are Ready. */
+export function untilAllReady({ controllers, workers, nodeLocal }: Layout, { version }: K0sBinary): Promise<void> {
+    const machines = [...controllers, ...workers];
     return eventually(WAIT_SECONDS, async () => {
-        await on(controllers[0], `test "$(${ready})" = ${controllers.length + workers.length}`);
+        const lines = (await on(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers")).split("\n");
+        const [nodes, pods] = ["node/", "pod/"].map((kind) => lines.filter((line) => line.startsWith(kind)));
+        assert.equal(
+            nodes?.filter((line) => line.includes(" Ready ") && line.includes(minorOf(version))).length,
+            machines.length,
+        );
+        assert.equal(
+            pods?.filter((line) => / 1\/1 +Running /.test(line)).length,
+            nodeLocal === true ? machines.length : 0,
+        );
+        for (const status of await Promise.all(machines.map((machine) => on(machine, "k0s status"))))
+            assert.ok(status.includes(version));
     });
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- PART... --workers 300,1000 --rounds N --hosts N --report]`: compares the provider with baselines measured in
+ * `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --report]`: compares the provider with baselines measured in
  * the same run, and fails if a goal is missed. docs/performance.md describes the parts and options.
  */
 import { parseArgs } from "node:util";
@@ -20,6 +20,7 @@ interface Options {
     readonly workers: readonly number[] | undefined;
     readonly maxWorkers: number;
     readonly rounds: number;
+    readonly runs: number;
 }
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
@@ -29,7 +30,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     copy: copyProgram,
     dead: replaceDeadController,
     files: async () => readHostsFiles(),
-    lifecycle: bootstrapAndUpgrade,
+    lifecycle: ({ runs }) => bootstrapAndUpgrade(runs),
     real: async () => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
@@ -61,6 +62,7 @@ async function main(): Promise<void> {
             workers: { type: "string" },
             hosts: { type: "string" },
             rounds: { type: "string", default: "4" },
+            runs: { type: "string", default: "3" },
             report: { type: "boolean", default: false },
         },
     });
@@ -71,6 +73,7 @@ async function main(): Promise<void> {
         workers: values.workers?.split(",").map((text) => count("workers", text, 2)),
         maxWorkers: values.hosts === undefined ? Infinity : count("hosts", values.hosts, 2),
         rounds: count("rounds", values.rounds, 1),
+        runs: count("runs", values.runs, 1),
     };
     const figures: Figure[] = [];
     for (const [name, measure] of Object.entries(PARTS)) {

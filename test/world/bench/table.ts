@@ -20,13 +20,27 @@ export interface Comparison {
 /** Compares a cost with a baseline from the same run, so that the goal does not depend on the machine. */
 export function ratio(what: string, { own, baseline, baselineName, unit, goal }: Comparison): Figure {
     const amount = (value: number): string => `${Number(value.toPrecision(3))} ${unit}`;
+    const reference = `${baselineName}: ${amount(baseline)}`;
+    if (baseline === 0)
+        return { what, measured: `${amount(own)}, ratio not measured`, reference, goal: "not checked", met: true };
     return {
         what,
         measured: `${amount(own)} = ${(own / baseline).toFixed(2)}×`,
-        reference: `${baselineName}: ${amount(baseline)}`,
+        reference,
         goal: `≤ ${goal}×`,
         met: own <= goal * baseline,
     };
+}
+
+export function median(values: readonly number[]): number {
+    const sorted = values.toSorted((a, b) => a - b);
+    return ((sorted[(sorted.length - 1) >> 1] ?? NaN) + (sorted[sorted.length >> 1] ?? NaN)) / 2;
+}
+
+export async function secondsOf(action: () => Promise<unknown>): Promise<number> {
+    const began = performance.now();
+    await action();
+    return (performance.now() - began) / 1000;
 }
 
 const HEAD = { what: "Figure", measured: "Measured", reference: "Baseline", goal: "Goal", verdict: "" };

@@ -9,6 +9,8 @@ export interface Layout {
     readonly workers: readonly Machine[];
     /** There is no external address, so a bootstrap enables node-local load balancing. */
     readonly nodeLocal?: boolean;
+    /** Another machine in the same position replaces the node. By default, hosts are keyed by name. */
+    readonly isKeyedByPosition?: boolean;
 }
 
 export interface K0sBinary {
@@ -38,12 +40,14 @@ export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
 
 /** A program that bootstraps these machines, and upgrades them if `k0s` changes. */
 export function clusterProgram(
-    { controllers, workers, nodeLocal }: Layout,
+    { controllers, workers, nodeLocal, isKeyedByPosition = false }: Layout,
     k0s: K0sBinary,
     { backup = {}, ...inputs }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup"> = {},
 ): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
-        Object.fromEntries(machines.map(({ name, address }) => [name, address]));
+        Object.fromEntries(
+            machines.map(({ name, address }, index) => [isKeyedByPosition ? `n${index + 1}` : name, address]),
+        );
     return async () => {
         const shared = {
             ...inputs,

@@ -1,0 +1,39 @@
+/** Lets the next controller join etcd while the previous one waits for its Node (safety.md 14). */
+import { NO_LOCK } from "../../lock/no-lock";
+import { waitForNode } from "../../stages/node/wait-for-node";
+import { type HostOperation, runsWorkloads } from "../../stages/operation";
+import { InitFailure } from "../../state/outputs";
+import { reconcile } from "../reconcile/loop";
+import { newNode, type Node, withSession } from "../reconcile/session";
+import { type Joined, type JoinOptions, joinTask } from "./join";
+
+/** Joins a node. A new voter with a kubelet releases the lock if another controller needs it, and takes it again once its Node is Ready. */
+export async function joinOverlapping(node: Node, options: JoinOptions): Promise<Joined> {
+    const { run, inputs } = node;
+    // Both are set once the node is a voter with a ready API server.
+    const turn: { voter?: HostOperation; isYielded?: boolean } = {};
+    const yieldsLock = (operation: HostOperation): boolean => {
+        turn.voter = operation;
+        return (turn.isYielded = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
+    };
+    const failed = (operation: HostOperation, error: unknown): unknown => {
+        if (turn.voter !== undefined)
+            run.rolloutOf(operation.clusterFacts.helper.clusterId).failedJoin ??= operation.nodeName;
+        return error instanceof InitFailure ? error : options.failed(operation, error);
+    };
+    const first = await reconcile(node, joinTask(run, { ...options, failed, yieldsLock }));
+    const { voter, isYielded } = turn;
+    if (voter === undefined || isYielded !== true) return first;
+
+    const resumed: Node = { ...newNode(run, inputs, first.found), isStarting: true };
+    const complete = async (): Promise<Joined> => {
+        await withSession(resumed, ({ cluster }) => waitForNode({ ...voter, cluster, held: NO_LOCK }));
+        resumed.isStarting = false;
+        return reconcile(resumed, joinTask(run, { ...options, failed, hasYielded: true }));
+    };
+    return run.inFlight.track(resumed, "add", () =>
+        complete().catch((error: unknown) => {
+            throw failed(voter, error);
+        }),
+    );
+}

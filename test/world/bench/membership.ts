@@ -1,0 +1,84 @@
+/** Backups and removals on a running lab cluster of three controllers. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
+import { Deadline } from "../../../provider/basics/deadline";
+import { completeInputs } from "../../../provider/inputs/check";
+import { clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
+import { type Machine, labKey, on } from "../lab/machines";
+import type { Engine } from "../support/engine";
+import { type Figure, median, ratio, secondsOf } from "./table";
+
+const BUNDLE = "/var/lib/k0s/images/bench.tar";
+const GOAL = 1.5;
+
+/** Seconds. */
+export interface MembershipTimings {
+    readonly backup: number;
+    readonly backupWithBundle: number;
+    readonly threeToTwo: number;
+    readonly twoToOne: number;
+}
+
+/** Leaves one controller. The last to be removed is k0s's leader, which is the slow case. */
+export async function measureMembership(layout: Layout, engine: Engine, k0s: K0sBinary): Promise<MembershipTimings> {
+    const leader = await k0sLeader(layout.controllers);
+    const survivor =
+        layout.controllers.find((machine) => machine !== leader) ?? assert.fail("there is only one controller");
+    const shrinkTo = (...kept: Machine[]): Promise<number> => {
+        const [first = survivor, ...others] = layout.controllers.filter((machine) => kept.includes(machine));
+        return secondsOf(() => engine.up(clusterProgram({ ...layout, controllers: [first, ...others] }, k0s)));
+    };
+    const threeToTwo = await shrinkTo(survivor, leader);
+    const twoToOne = await shrinkTo(survivor);
+    const backup = await timeBackup(survivor);
+    // Stopped, so that k0s does not try to import the file. Random data does not compress, like an image layer.
+    await on(survivor, `pkill -STOP -x containerd; head -c 450M /dev/urandom >${BUNDLE}; sync`);
+    const timings = { threeToTwo, twoToOne, backup, backupWithBundle: await timeBackup(survivor) };
+    console.error(`pulumi up: ${JSON.stringify(timings)}`);
+    return timings;
+}
+
+export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] {
+    const of = (what: keyof MembershipTimings): number => median(runs.map((timings) => timings[what]));
+    const common = { unit: "s", goal: GOAL };
+    return [
+        ratio("membership backup beside a 450 MB bundle (real)", {
+            ...common,
+            own: of("backupWithBundle"),
+            baseline: of("backup"),
+            baselineName: "without",
+        }),
+        ratio("two controllers to one (real)", {
+            ...common,
+            own: of("twoToOne"),
+            baseline: of("threeToTwo"),
+            baselineName: "three to two",
+        }),
+    ];
+}
+
+async function k0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
+    const holderOf = (lease: string): Promise<string> =>
+        on(controllers[0], `k0s kubectl -n kube-node-lease get lease ${lease} -o jsonpath={.spec.holderIdentity}`);
+    const leader = await holderOf("k0s-endpoint-reconciler");
+    const holders = await Promise.all(controllers.map(({ name }) => holderOf(`k0s-ctrl-${name}`)));
+    return controllers[holders.indexOf(leader)] ?? assert.fail("k0s has no leader");
+}
+
+/** Times the second of two backups. The first hashes new bundles, which the upload of a bundle in `files` has done already. */
+async function timeBackup(machine: Machine): Promise<number> {
+    const { connection } = completeInputs("controller", { connection: { user: "root", privateKey: await labKey() } });
+    const machineId = (await on(machine, "cat /etc/machine-id")).trim();
+    const host = openHost(machine.address, connection).onMachine({ machineId });
+    const paths = { k0sPath: "/usr/local/bin/k0s", dataDir: "/var/lib/k0s" };
+    const request = { ...paths, directory: "/var/lib/pulumi-mke/backups", keep: 5, files: [], omitBundles: true };
+    const backUp = (): Promise<unknown> =>
+        host.backUp({ ...request, name: `${randomUUID()}-before-add` }, Deadline.afterSeconds(600));
+    try {
+        await backUp();
+        return await secondsOf(backUp);
+    } finally {
+        await closeAll();
+    }
+}
