@@ -10,7 +10,7 @@ import type { NodeInputs } from "../model/inputs";
 import { RESTORING_OWNER } from "../model/restore";
 
 /** A node of a hosts file, or of a stack with what its state records. */
-export interface KnownNode {
+export interface StackNode {
     readonly inputs: NodeInputs;
     readonly state?: {
         readonly clusterId?: string | undefined;
@@ -32,7 +32,7 @@ export interface RestoreHosts {
 
 /** `k0sBinary`: a local file that replaces the binary source of the inputs. */
 export function restoreHosts(
-    nodes: readonly KnownNode[],
+    nodes: readonly StackNode[],
     on: string,
     archive: Archive,
     k0sBinary: string | undefined,

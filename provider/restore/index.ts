@@ -15,11 +15,11 @@ import { fenceController, prepareTarget, redirectWorkers, restoreController } fr
 import { type Machine, newProgress } from "../stages/operation";
 import { claimHost } from "../stages/restore/hosts";
 import type { Restoration } from "../stages/restore/restoration";
-import { type KnownNode, restoreHosts } from "./hosts";
+import { type StackNode, restoreHosts } from "./hosts";
 import { survey } from "./survey";
 
 export interface RestoreRequest {
-    readonly nodes: readonly KnownNode[];
+    readonly nodes: readonly StackNode[];
     /** Path of the archive. */
     readonly from: string;
     readonly passphrase: string | undefined;

@@ -6,6 +6,8 @@ export interface Outcome {
     readonly node: string;
     readonly what: "check" | "diff" | "create" | "read" | "update" | "delete";
     readonly error: Error | undefined;
+    /** The update only stored its inputs, and its outputs report the host as unreachable. */
+    readonly isStoredOnly?: boolean;
 }
 
 export interface UpOptions {

@@ -181,7 +181,7 @@ export class Judge {
 
     /** After a command. `isQuiet`: no fault struck since it began, and none lasts. */
     judge(outcomes: readonly Outcome[], isQuiet: boolean): void {
-        for (const { node, what, error } of outcomes) {
+        for (const { node, what, error, isStoredOnly = false } of outcomes) {
             this.steady.delete(node);
             if (error !== undefined && (!CLEAR.test(error.message) || CRASH.test(error.message))) {
                 this.violations.push(`${what} of ${node} failed without a clear error: ${error.message}`);
@@ -192,7 +192,7 @@ export class Judge {
             const host = this.sim.find(node);
             const isMade = error === undefined && (what === "create" || what === "update");
             if (isMade && this.strangers.get(host)?.mayBeAdopted === true) this.strangers.delete(host);
-            if (error !== undefined || !isQuiet || what === "read") continue;
+            if (error !== undefined || !isQuiet || what === "read" || isStoredOnly) continue;
             this.judgeSuccess(node, what, "");
             this.steady.set(node, what);
         }

@@ -31,9 +31,9 @@ export async function runPlanted(
         const { what } = planted;
         const lives = { planted, operations: 0 };
         const mode = planted.in.slips === undefined ? Life : SlipLife;
-        while (lives.operations < operations) {
-            const at = place++;
-            const { violations } = await mode.live({ seed: seed + at, place: at }, lives);
+        // The seeds do not depend on the other faults, so that `--only` repeats a trial.
+        for (let at = 0; lives.operations < operations; at += 1) {
+            const { violations } = await mode.live({ seed: seed + at, place: place++ }, lives);
             if (violations.length > 0)
                 return { what, operations: lives.operations, seen: `${violations[0]} (seed ${seed + at})` };
         }

@@ -225,7 +225,8 @@ export class Stack {
         // Whoever wakes up after its engine was killed tells nobody, and begins nothing new.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
         if (after !== before) this.store(step, after);
-        command.outcomes.push({ node, what, error });
+        const isStoredOnly = what === "update" && this.state.get(node)?.outs["status"] === "unreachable";
+        command.outcomes.push({ node, what, error, isStoredOnly });
         return error === undefined;
     }
 
