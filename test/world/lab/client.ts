@@ -35,10 +35,8 @@ export class Clients {
                     requests = await requestsOf(pod, controller);
                 });
             }
-            const repeated = requests.filter(({ response }) => response === "lookup repeated").length;
-            const failed = requests.filter(({ response }) => !["hello", "lookup repeated"].includes(response));
-            const count = requests.length - repeated;
-            console.log(`lab: ${pod} made ${count} requests: ${failed.length} failed, ${repeated} repeated the lookup`);
+            const failed = requests.filter(({ response }) => response !== "hello");
+            console.log(`lab: ${pod} made ${requests.length} requests: ${failed.length} failed`);
             assert.deepEqual(failed, []);
             const times = [...requests.map(({ time }) => Date.parse(time)), Date.now()];
             const gaps = times.slice(1).map((time, index) => (time - (times[index] ?? time)) / 1000);

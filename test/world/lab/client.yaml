@@ -50,9 +50,4 @@ spec:
             - |
               request() { timeout 10 wget -q -O - http://web 2>&1 || echo failed; }
               until [ "$(request)" = hello ]; do sleep 1; done
-              while sleep 0.3; do
-                response=$(request)
-                # k0s gives CoreDNS no lame-duck period, so an evicted pod refuses queries until kube-proxy removes its endpoint.
-                case $response in *"bad address"*) echo "lookup repeated"; sleep 1; response=$(request) ;; esac
-                echo $response
-              done
+              while sleep 0.3; do echo $(request); done

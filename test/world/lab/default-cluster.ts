@@ -19,6 +19,16 @@ import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, w1, WORKER_FLAGS }
 
 const BUNDLES = join(LAB_DIR, "bundles");
 
+/** The patch in docs/guides/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
+const GRACEFUL_COREDNS = {
+    target: { kind: "Deployment", name: "coredns" },
+    patch: {
+        type: "StrategicMergePatch",
+        content:
+            "spec: { template: { spec: { containers: [{ name: coredns, lifecycle: { preStop: { sleep: { seconds: 8 } } } }] } } }",
+    },
+};
+
 export interface Release {
     readonly k0s: K0sBinary;
     readonly files: Readonly<Record<string, FileArgs>>;
@@ -97,13 +107,14 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
     };
 }
 
-/** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, and the host's conntrack limit stays. */
+/** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, the host's conntrack limit stays, and CoreDNS exits gracefully. */
 async function defaultConfig(): Promise<K0sConfig> {
     const config = parseDocument(await machines.textOf("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
     config.setIn(["spec", "images"], { default_pull_policy: "Never" });
     config.setIn(["spec", "network"], {
+        coreDNS: { patches: [GRACEFUL_COREDNS] },
         kubeProxy: { conntrack: { maxPerCore: 0 } },
         nodeLocalLoadBalancing: { enabled: true, type: "Traefik", traefik: { imagePullPolicy: "Never" } },
     });

@@ -40,12 +40,16 @@ const ANY_MACHINE = does("decide/state/identity", "isOtherMachine", "return fals
 /** Nothing is wrong with any cluster: this stands before what counts members. */
 const ANY_HEALTH = does("decide/state/cluster-health", "clusterProblems", "return [];");
 const NO_REMOVAL = does("stages/membership/leave-etcd", "removeById", "return;");
-/** The guard that goes with each program, and the host keys: that which answered first, and that in state. */
+/** Accepts another host key than the first one seen, or the one in the state. */
+const ANY_HOST_KEY: readonly Edit[] = [
+    { file: "adapters/ssh/dial", from: "bound?.hostKey ?? expectedBy(login, host)", to: "undefined" },
+    { file: "adapters/ssh/endpoint", from: /if \(.*originKey.*\)$/m, to: "if (true)" },
+];
+/** Also drops the check of the machine that precedes every remote script. */
 const UNGUARDED: readonly Edit[] = [
     { file: "adapters/host/machine", from: "ON_MACHINE: this.machine.machineId", to: 'ON_MACHINE: ""' },
     { file: "adapters/host/machine", from: /ON_TOKENS: .*/, to: 'ON_TOKENS: "",' },
-    { file: "adapters/ssh/dial", from: "bound?.hostKey ?? expectedBy(login, host)", to: "undefined" },
-    { file: "adapters/ssh/endpoint", from: /if \(.*originKey.*\)$/m, to: "if (true)" },
+    ...ANY_HOST_KEY,
 ];
 
 const RUN_GUARDS = "decide/plans/run-guards";
@@ -98,7 +102,7 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "controllers of other clusters count as this one's",
         edits: [
-            does("cluster/agreement", "identityOf", 'return "";'),
+            does("cluster/agreement", "isOne", "return true;"),
             does("cluster/agreement", "pinMismatch", "return undefined;"),
         ],
         in: { ...SMALL, faults: /cluster of its own/, kills: false },
@@ -128,11 +132,11 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "machines that are not ours are changed too",
         edits: [{ file: "operations/reconcile/remove-node", from: "plan.touchesHost ?", to: "true ?" }],
-        in: { ...SMALL, change: "remove", faults: /somebody's node/, kills: false },
+        in: { ...WITH_WORKERS, change: "remove", faults: /another cluster/, kills: false },
     },
     {
         what: "no machine is another one",
-        edits: [ANY_MACHINE],
+        edits: [ANY_MACHINE, ...ANY_HOST_KEY],
         in: { ...WITH_WORKERS, change: "remove", faults: REPLACED, kills: false },
     },
     {
