@@ -44,7 +44,7 @@ describe("the entry of the provider", () => {
     /** The real operations need machines: others are found in their place. */
     before(() => {
         for (const [name, exports] of Object.entries(operations)) {
-            const file = join(RESOURCE, `${name}.js`);
+            const file = join(RESOURCE, name === "read" ? "" : name, `${name}.js`);
             replaced.set(file, require.cache[file]);
             require.cache[file] = Object.assign(new Module(file), { exports, loaded: true });
         }

@@ -50,30 +50,30 @@ describe(".ci/run", () => {
             "run -s fuzz": "echo '11 passed, 1 failed'; exit 1",
         });
         assert.equal(status, 0);
-        assert.equal(lines.at(-1), "972 passed, 0 failed, 7 skipped");
+        assert.equal(lines.at(-1), "975 passed, 0 failed, 7 skipped");
         assert.ok(lines.some((line) => /^reported, not counted: .* fuzz$/.test(line)));
         assert.match(lines.at(-2) ?? "", /^ +\d+ s {2}npm run test:long$/);
         assert.ok(lines.some((line) => / s {2}npm test$/.test(line)));
     });
 
     for (const [what, npm, last] of [
-        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "19 passed, 4 failed"],
-        ["tests without a last line of theirs", { test: "echo oops" }, "10 passed, 3 failed"],
+        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "22 passed, 4 failed"],
+        ["tests without a last line of theirs", { test: "echo oops" }, "13 passed, 3 failed"],
         [
             "tests that end badly after a good line",
             { test: "echo '9 passed, 0 failed'; exit 1" },
-            "19 passed, 3 failed",
+            "22 passed, 3 failed",
         ],
-        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "18 passed, 3 failed"],
+        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "21 passed, 3 failed"],
         [
             "a soak that finds a violation",
             { test: "echo '9 passed, 0 failed'", "run -s soak": "exit 1" },
-            "14 passed, 7 failed",
+            "14 passed, 10 failed",
         ],
         [
             "a benchmark that crashes",
             { test: "echo '9 passed, 0 failed'", "run bench": "exit 1" },
-            "19 passed, 3 failed",
+            "22 passed, 3 failed",
         ],
     ] as const) {
         it(`fails on ${what}`, () => {
