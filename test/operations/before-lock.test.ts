@@ -8,7 +8,7 @@ import type { Session } from "../../provider/operations/reconcile/session";
 const LEARNER = refuse("an etcd member is still a learner", [], "quorum");
 const NAMED = refuse("the name c3 is taken", [], "name-taken");
 
-describe("a decision before the lock", () => {
+describe("a refusal before the lock", () => {
     let holders: string[];
     let lines: string[];
     let role: string;
@@ -31,13 +31,13 @@ describe("a decision before the lock", () => {
         return leftToLock(asked, plan, await isChanging(asked));
     };
 
-    it("ends with a refusal while nobody changes the control plane", async () => {
+    it("is final while the control plane's lock is free", async () => {
         assert.equal(await isLeft(LEARNER), false);
         holders = [""];
         assert.equal(await isLeft(LEARNER), false);
     });
 
-    it("is left to the lock where members look wrong and somebody holds it, also by the end of the look", async () => {
+    it("is deferred if it concerns etcd members and the lock was held before or after gathering", async () => {
         for (const seen of [["them"], ["", "them"], ["them", ""]]) {
             holders = seen;
             assert.equal(await isLeft(LEARNER), true);
@@ -48,7 +48,7 @@ describe("a decision before the lock", () => {
         );
     });
 
-    it("is a refusal all the same for any other reason", async () => {
+    it("is final if it has any other cause", async () => {
         holders = ["them"];
         assert.equal(await isLeft(NAMED), false);
         assert.equal(await isLeft({ ...LEARNER, stands: true }), false);

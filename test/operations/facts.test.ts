@@ -16,7 +16,7 @@ const BRIDGE = "172.17.0.1";
 const off = new ConnectionError({ stage: "connecting", host: "node.example", what: "no connection to port 22" });
 
 for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind[]) {
-    describe(`the address that a look takes a ${kind} to have`, () => {
+    describe(`gathering the address of a ${kind}`, () => {
         let world: World;
         let own: string;
         let outs: NodeOutputs;
@@ -68,7 +68,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
         );
 
         if (kind === "controller") {
-            it("stays the one in state on a machine that was reset, although `host` is another one of it", async () => {
+            it("keeps the stored address after a reset, although `host` is another address of the machine", async () => {
                 const { peerAddress } = await seen({}, (facts) => {
                     const { etcdIds: _, ...data } = facts.data;
                     const reset = { ...data, etcdDatabase: false, etcdMember: false };
@@ -77,7 +77,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
                 assert.equal(peerAddress, own);
             });
 
-            it("has an etcd that is asked what it serves, unless its k0s is stopped for good", async () => {
+            it("asks the host's etcd which cluster it serves, unless k0s is stopped", async () => {
                 for (const [active, isAsked] of [
                     ["active", true],
                     ["activating", true],
@@ -94,7 +94,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
             });
         }
 
-        it("is the first that the program names where the host does not answer and state has none", async () => {
+        it("uses the program's first address if the host is unreachable and the state has none", async () => {
             const named = { privateAddress: `${own},fd00::1`, peerAddress: undefined } as unknown as NodeOutputs;
             assert.equal(await addressOf(named, false), own);
         });

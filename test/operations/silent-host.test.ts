@@ -15,7 +15,7 @@ import { newRun } from "../world/support/provider";
 const late = new TimeoutError({ stage: "talking over SSH", host: "10.0.0.1", what: "the command did not end in time" });
 
 /** A refresh says the same of a host that is silent, in whichever way and however busy this machine is. */
-describe("a host that does not answer", () => {
+describe("an unreachable host", () => {
     let world: World;
 
     beforeEach(async () => {
@@ -30,7 +30,7 @@ describe("a host that does not answer", () => {
         await world.close();
     });
 
-    it("is said to be so by a refresh, also behind a bastion that waits for it", async () => {
+    it("is reported by a refresh, also behind a bastion that keeps waiting", async () => {
         const { id = "", outs = {} } = world.state ?? {};
         world.target.powerOff();
         const timeouts = { ...(outs["timeouts"] as object), connect: 1 };
@@ -39,7 +39,7 @@ describe("a host that does not answer", () => {
         assert.equal(props["status"], "unreachable");
     });
 
-    it("is silent for a refresh where it takes the login and nothing more; for a decision that is no answer", async () => {
+    it("includes one that hangs after the login for a refresh, but times out for a change", async () => {
         const outs = world.state?.outs as unknown as NodeOutputs;
         const session = await openSession(newNode(new Run(), inputsOf(outs), outs), "change");
         try {

@@ -48,14 +48,14 @@ const situation = (change: Partial<Situation> = {}): Situation => ({
 const facts = (of: Session, seen: Situation, more: Partial<Facts> = {}): Facts => ({ ...factsOf(of, seen), ...more });
 const gathered = (change: Partial<Situation> = {}): Facts => facts(session(), situation(change));
 
-describe("a host that k0sctl works on", () => {
+describe("a host that k0sctl has locked", () => {
     const locked = (change: Partial<Situation> = {}): Situation => {
         const { host } = situation(change);
         assert.ok(host);
         return situation({ host: { ...host, k0sctlLock: { holder: "laptop-123", ageSeconds: 7 } }, ...change });
     };
 
-    it("is refused by the name of the lock's holder, for add and remove, and looked at again", () => {
+    it("is refused for an add and a removal, as a transient state that names the holder", () => {
         for (const plan of [decideAdd(facts(session(), locked())), decideRemove(facts(session(), locked()))]) {
             const { what, topic, lookAgain } = refused(plan);
             assert.deepEqual([topic, lookAgain], ["lock-held", true]);
@@ -63,17 +63,17 @@ describe("a host that k0sctl works on", () => {
         }
     });
 
-    it("is like any other once the lock is not touched any more", () => {
+    it("can be removed once the lock has expired", () => {
         assert.equal(decideRemove(facts(session(), situation())).kind, "remove");
     });
 });
 
 const TIMEOUTS = completeInputs("controller", {}).timeouts;
 
-describe("a decision", () => {
+describe("planning on facts that may be transient", () => {
     const patience = { inputs: { timeouts: TIMEOUTS }, log: silentLog };
 
-    it("is made on one look where nothing will pass by itself", async () => {
+    it("gathers once if the facts are stable", async () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
         const { facts: seen } = await settled<Transient>(patience, look, () => ({
@@ -82,7 +82,7 @@ describe("a decision", () => {
         assert.equal(seen.nodeName, "look 1");
     });
 
-    it("is made again on another look while what was seen may pass by itself", async () => {
+    it("gathers again while the facts look transient", async () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
         const second = await settled<Transient>(patience, look, ({ nodeName }) => ({
@@ -92,7 +92,7 @@ describe("a decision", () => {
         assert.equal(second.plan.lookAgain, false);
     });
 
-    it("is waited for as long as the decision says, never longer than `timeouts.ready`", async () => {
+    it("waits as long as the plan asks, up to `timeouts.ready`", async () => {
         for (const [ready, told] of [
             [600, 60],
             [45, 45],
@@ -110,12 +110,12 @@ describe("a decision", () => {
     });
 });
 
-describe("what outlasts the patience before a lock", () => {
+describe("a transient state that outlasted the wait before the lock", () => {
     const node = { inputs: { timeouts: { ...TIMEOUTS, ready: 0.001 } }, log: silentLog };
     const seen = async (): Promise<Facts> => gathered();
     const open = { lookAgain: true, what: "its kubelet does not answer" };
 
-    it("is not waited for again under it, unless it is something else by then", async () => {
+    it("is not waited for again under the lock, unless it has changed", async () => {
         const before = await settled<Transient>(node, seen, () => open);
         assert.ok("outlasted" in before);
         for (const [what, looks] of [
@@ -129,7 +129,7 @@ describe("what outlasts the patience before a lock", () => {
         }
     });
 
-    it("is waited for again where the lock was not free", async () => {
+    it("is waited for again if the operation had to wait for the lock", async () => {
         const before = { what: open.what, at: performance.now() - 60_000 };
         const plans = [{ lookAgain: false }, open];
         await settled<Transient>({ ...node, inputs: { timeouts: TIMEOUTS } }, seen, () => plans.pop() ?? open, before);
@@ -137,8 +137,8 @@ describe("what outlasts the patience before a lock", () => {
     });
 });
 
-describe("a decision that is waited for", () => {
-    it("is told with what was found, for an add, a removal and a repair alike", async () => {
+describe("the log line for a transient state", () => {
+    it("names the scenario, the verdict or the drift", async () => {
         const starting = { ...controllerHost("c3"), status: { state: "silent", reason: "no socket" } as const };
         const learning = cluster({
             members: [member("c1"), member("c2"), member("c3", { learner: true })],
@@ -170,14 +170,14 @@ describe("a decision that is waited for", () => {
 });
 
 describe("deciding an add", () => {
-    it("refuses a host that does not answer, in the words of its connection and with a next step", () => {
+    it("refuses an unreachable host, with the connection error and a next step", () => {
         const silent = situation({ host: undefined, unreachable: "connection timed out" });
         const { what, advice = "" } = refused(decideAdd(facts(session(), silent)));
         assert.match(what, /is unreachable: connection timed out/);
         assert.match(advice, /sshd is running, then run again/);
     });
 
-    it("goes by the limits of the program", () => {
+    it("refuses to exceed `cluster.maxControllers`", () => {
         const blank = situation({ host: blankHost("c3"), cluster: cluster({}, ["c1", "c2"]) });
         const plan = decideAdd(facts(session(), blank, { state: { token: TOKEN } }));
         assert.equal(plan.kind, "add");
@@ -186,14 +186,14 @@ describe("deciding an add", () => {
         assert.match(refused(plan2).what + refused(plan2).evidence.join(), /maxControllers/);
     });
 
-    it("goes by who serves the target's own etcd", () => {
+    it("refuses a host whose etcd serves another cluster", () => {
         const foreign = situation({ targetEtcd: { clusterId: 0xbadn, memberIds: [1n] } });
         assert.equal(refused(decideAdd(facts(session(), foreign))).topic, "second-cluster");
     });
 });
 
 describe("deciding a removal", () => {
-    it("leaves a node alone whose newer owner was made in this process", () => {
+    it("leaves a node alone if this process has created its newer owner", () => {
         const removing = session();
         const token = "of the successor";
         removing.run.tokens.add(token);
@@ -201,19 +201,19 @@ describe("deciding a removal", () => {
         assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
-    it("leaves a node alone whose newer owner is in the state, made by an update that ended early", () => {
+    it("leaves a node alone if an interrupted update has stored its newer owner", () => {
         const removing = session();
         removing.run.remember({ token: "of the replacement" });
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of the replacement" }) });
         assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
-    it("refuses a node whose newer owner was made elsewhere", () => {
+    it("refuses a node whose newer owner is unknown to this process", () => {
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of another process" }) });
         assert.equal(decideRemove(facts(session(), situation({ host }))).kind, "refuse");
     });
 
-    it("strands no workers, whose way to the API is in the cluster's configuration", () => {
+    it("refuses to strand workers, unless they use the external address", () => {
         const through = (server: string) => {
             const served = node("w1", { annotations: { "pulumi-mke/api-server": `https://${server}:6443` } });
             return situation({ cluster: cluster({ nodes: [...cluster().nodes, served] }) });
@@ -254,7 +254,7 @@ describe("deciding a rebuild", () => {
         return decideRebuild(facts(session({ inputs: { preflight, ...inputs } }), seen));
     };
 
-    it("takes nothing out that could not come back: not below the oldest k0s, nor onto a host that pre-flight refuses", () => {
+    it("refuses if the host could not rejoin, because its k0s is too old or it fails preflight", () => {
         assert.equal(decide({}).kind, "remove");
         const { installPath } = scene().operation.inputs.k0s;
         const old = refused(decide({ k0s: { installPath, version: "v1.31.9+k0s.0" } }));
@@ -270,11 +270,11 @@ describe("deciding a rebuild", () => {
     });
 });
 
-describe("a refusal after an earlier run of ours that did not end", () => {
+describe("a refusal after an interrupted run", () => {
     const refusing = { ...situation(), cluster: cluster({ members: [member("c1"), member("c3")] }, ["c1", "c3"]) };
     const limited = { minControllers: 2, maxControllers: 7, controllers: [] };
 
-    it("says only of this run that nothing was changed", () => {
+    it("reports that nothing more was changed, rather than nothing", () => {
         const asked = session({ inputs: { cluster: limited } });
         const messageOf = (plan: { readonly kind: string }): string => refusedBy(refused(plan), "10.0.0.3").message;
         assert.match(messageOf(decideRemove(facts(asked, refusing))), /\nNothing was changed on this node\./);
@@ -299,7 +299,7 @@ describe("a refusal after an earlier run of ours that did not end", () => {
 });
 
 describe("deciding a repair", () => {
-    it("cannot be done for a host that does not answer", () => {
+    it("returns no repair for an unreachable host", () => {
         assert.equal(decideRepair(facts(session(), situation({ host: undefined }))), undefined);
     });
 
@@ -308,7 +308,7 @@ describe("deciding a repair", () => {
         assert.deepEqual(decideRepair(facts(session(), situation({ cluster: marked })))?.drift, []);
     });
 
-    it("knows the worker's own role", () => {
+    it("waits for a worker whose Node is NotReady", () => {
         const seen = { host: workerHost("w1"), nodeName: "w1", peerAddress: address("w1") };
         const nodes = [node("w1", { ready: false, annotations: annotations() })];
         const known = { state: { machineId: "machine-w1", token: TOKEN } };
