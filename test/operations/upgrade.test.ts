@@ -4,7 +4,7 @@ import { hostReportOf } from "../../provider/inspect/host-report";
 import { UPGRADING_ANNOTATION } from "../../provider/model/upgrade";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsOf } from "../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, stagesOf, World } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo, upgradeLeftovers } from "../world/support/upgrade";
@@ -53,10 +53,7 @@ describe("upgrading a node", function () {
         const { id, outs } = await world.create("c1", target);
         assert.deepEqual(outs["drift"], PENDING);
         const inputs = inputsOf(outs);
-        const { update } = hostReportOf(
-            { ...inputs, name: "c1" },
-            await dryRun(new Run(), inputs, outs as unknown as NodeOutputs),
-        );
+        const { update } = hostReportOf({ ...inputs, name: "c1" }, await dryRun(new Run(), inputs, outs));
         const steps = await stagesOf(() => world.update("c1", id, outs, target));
         assert.deepEqual(update, { does: "upgrade", steps, notes: [`k0s ${K0S_VERSION} to ${NEXT_PATCH}`] });
 

@@ -9,7 +9,7 @@ import { notTaken } from "../../provider/lock/refusal";
 import type { LockClock } from "../../provider/lock/timing";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsOf } from "../../provider/state/outputs";
 import { linesOf, World } from "../world/support/interruption";
 import { TestCa } from "../world/support/pki";
 import { isRestart } from "../world/support/upgrade";
@@ -33,7 +33,7 @@ describe("refresh and inspect", () => {
         assert.deepEqual([c1.outs["status"], c1.outs["drift"], sim.events.filter(isRestart)], ["ready", [], []]);
 
         const inputs = inputsOf(c1.outs);
-        const result = await dryRun(new Run(), inputs, c1.outs as unknown as NodeOutputs);
+        const result = await dryRun(new Run(), inputs, c1.outs);
         const { state, warnings = [] } = hostReportOf({ ...inputs, name: "c1" }, result);
         assert.equal(state, "as-described");
         assert.match(warnings.join("\n"), both);

@@ -46,8 +46,10 @@ export async function resetAlone(node: StoredNode, error: MkeError): Promise<voi
 async function resetOwn({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
     const plan = planAfterEnd(host, inputs, state);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
-    if (plan.kind === "leave-alone")
-        return logSkipped(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
+    if (plan.kind === "leave-alone") {
+        logSkipped(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
+        return;
+    }
     const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
     await resetAfterEnd({ ...machineOn(target, inputs, host), progress, isLastController: inputs.role !== "worker" });
 }

@@ -48,15 +48,18 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
 
 /** The engine shows a worker's replacement only after the controllers are done, but its NotReady Node must not block them. */
 async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
-    const owners = new Set(nodes.filter(({ ready }) => !ready).map(({ annotations }) => annotations[OWNER_ANNOTATION]));
+    const broken = nodes.filter(({ ready }) => !ready);
+    const owners = new Set(broken.map(({ annotations }) => annotations[OWNER_ANNOTATION]));
+    const addresses = broken.flatMap((node) => node.addresses);
     const workers = run.dependents.of(inputs.owner).filter(({ kind, owner }) => kind === "worker" && owners.has(owner));
-    const probes = checkedDependents(workers, inputs).map(async (worker) => {
-        const isKnown = run.declarations.resourceOf(worker)?.machineId !== undefined || run.silent.has(worker.host);
-        const machine = isKnown ? undefined : await openDependent(worker, PROBE_SECONDS);
-        if (machine === undefined) return;
-        if ("skipped" in machine) run.silent.add(worker.host, performance.now());
-        else run.declarations.reached("worker", worker.owner, machine.hostFacts.machineId);
-    });
+    const probes = checkedDependents(workers, inputs)
+        .filter((worker) => run.declarations.resourceOf(worker)?.machineId === undefined)
+        // A host that is still at a broken Node's address is most likely down, so it is not waited for.
+        .filter(({ host }) => !shareAddress([host], addresses))
+        .map(async (worker) => {
+            const machine = await openDependent(worker, PROBE_SECONDS);
+            if (!("skipped" in machine)) run.declarations.reached("worker", worker.owner, machine.hostFacts.machineId);
+        });
     await Promise.all(probes);
 }
 

@@ -79,6 +79,6 @@ async function timeBackup(machine: Machine): Promise<number> {
         await backUp();
         return await secondsOf(backUp);
     } finally {
-        await closeAll();
+        closeAll();
     }
 }
