@@ -1,4 +1,5 @@
 # A Service behind a disruption budget, and a client on every worker that requests it by name three times a second.
+# Both request CPU, or they starve while all machines import an image bundle on the same cores.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: web, namespace: default }
@@ -15,6 +16,7 @@ spec:
         - name: web
           image: lab-tools:1
           imagePullPolicy: Never
+          resources: { requests: { cpu: 400m } }
           command: [sh, -c, "echo hello > /run/index.html; exec httpd -f -p 8080 -h /run"]
           readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 2, timeoutSeconds: 5 }
 ---
@@ -44,6 +46,7 @@ spec:
         - name: client
           image: lab-tools:1
           imagePullPolicy: Never
+          resources: { requests: { cpu: 400m } }
           command:
             - sh
             - -c
