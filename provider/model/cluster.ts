@@ -105,8 +105,6 @@ export interface NodeObject {
     readonly ready: boolean;
     /** When Ready last changed, milliseconds since 1970; 0 where unknown. */
     readonly readySince: number;
-    /** When the kubelet last posted the Node's status, by its own clock. */
-    readonly reportedAt?: string;
     /** The kubelet's own explanation. Absent if the Node is Ready, or if the kubelet has stopped reporting. */
     readonly notReadyReason?: string;
     /** Unique names from `status.volumesAttached`; absent if there are none. */

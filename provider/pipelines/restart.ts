@@ -1,7 +1,7 @@
 import { shareAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { proveLock, shortenLock } from "../stages/prove-lock";
-import { noteOldKubelet, waitForKubelet } from "../stages/node/wait-for-kubelet";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { ownMember } from "../stages/service/reinstall-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { seeServiceUp, waitForService } from "../stages/service/wait-for-service";
@@ -29,10 +29,9 @@ function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperatio
  * A controller is awaited even if the engine has exited: with one or two controllers, a failed start leaves no API through which a
  * later run could roll back. A worker's k0s responds even if its kubelet cannot start.
  */
-export const waitForRestarted = pipeline(({ kind }: HostOperation) => [
-    noteOldKubelet,
+export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
     kind === "controller" ? seeServiceUp : [waitForService, waitForKubelet],
-]);
+);
 
 export const verifyRestarted = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return proveLock;

@@ -63,8 +63,6 @@ export interface Progress {
     memberId?: bigint;
     /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */
     failingBefore?: readonly string[];
-    /** The last Lease renewal and status report of the previous kubelet, read after it had exited. */
-    oldKubelet?: { readonly renewTime: string; readonly reportedAt: string } | undefined;
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }

@@ -37,7 +37,6 @@ export const parseNode: Parser<NodeObject> = (json) => {
         taints: spec.list("taints").map(parseTaint),
         resourceVersion: metadata.text("resourceVersion") ?? "",
         ...defined({
-            reportedAt: ready?.text("lastHeartbeatTime"),
             notReadyReason: notReadyReasonOf(ready),
             volumesAttached: nonEmpty(status.list("volumesAttached").map((volume) => volume.needed("name"))),
             finalizers: nonEmpty(metadata.texts("finalizers")),

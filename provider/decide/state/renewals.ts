@@ -6,13 +6,3 @@ export function countRenewals(renewTimes: readonly (string | undefined)[]): numb
     const times = renewTimes.map((time) => Date.parse(time ?? "") || 0);
     return times.filter((time, at) => time > (times[at - 1] ?? Infinity)).length;
 }
-
-/** True if a kubelet has both renewed its Lease and posted its Node's status since `before`. */
-export function hasReportedSince(
-    before: { readonly renewTime: string; readonly reportedAt: string } | undefined,
-    renewTime: string | undefined,
-    reportedAt: string | undefined,
-): boolean {
-    if (before === undefined) return false;
-    return countRenewals([before.renewTime, renewTime]) > 0 && countRenewals([before.reportedAt, reportedAt]) > 0;
-}

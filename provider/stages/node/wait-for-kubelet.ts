@@ -1,38 +1,19 @@
 import type { Deadline, Look } from "../../basics/deadline";
-import { optional } from "../../basics/optional";
 import { NODE_LEASES } from "../../cluster/cluster-view";
-import { countRenewals, hasReportedSince } from "../../decide/state/renewals";
-import { nodeNamed } from "../../model/named";
+import { countRenewals } from "../../decide/state/renewals";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { nothingToDo, stage } from "../stage";
-import { commandDeadline } from "../timing";
 
 const STAGE = "waiting for kubelet";
 const KUBELET_PORT = 10250;
 const RESTARTS_TO_GIVE_UP = 3;
 
 /**
- * Runs right after a restart, when the old kubelet has usually exited and the new one has not started. Whatever changes from then on comes
- * from the new kubelet, so `waitForKubelet` need not wait 10 s for its next renewal.
- */
-export async function noteOldKubelet(operation: HostOperation): Promise<void> {
-    const { cluster, clusterFacts, kind, nodeName, progress } = operation;
-    progress.oldKubelet = undefined;
-    const hasApi = kind === "worker" || clusterFacts.members.length > 2;
-    if (!runsWorkloads(operation) || !hasApi) return;
-    const port = nodeNamed(clusterFacts.nodes, nodeName)?.kubeletPort ?? KUBELET_PORT;
-    if ((await optional(isListening(operation, port, commandDeadline()))) !== false) return;
-    const read = Promise.all([cluster.kube.lease(NODE_LEASES, nodeName), cluster.kube.node(nodeName)]);
-    const [lease, node] = (await optional(read)) ?? [];
-    if (lease !== undefined && node?.reportedAt !== undefined)
-        progress.oldKubelet = { renewTime: lease.renewTime, reportedAt: node.reportedAt };
-}
-
-/**
  * Waits until the kubelet that was just started renews its Lease, which it does whether or not its Node is Ready. Ready alone proves
  * nothing: the condition outlives the old kubelet by 40 s (observed.md 5). Must run after k0s responds, when the old kubelet is gone.
+ * Do not accept an earlier renewal: until the next one, the statuses of the node's pods may be the old kubelet's too.
  */
 export const waitForKubelet = stage(
     STAGE,
@@ -50,7 +31,7 @@ export const waitForKubelet = stage(
 );
 
 function watchLease(operation: HostOperation, deadline: Deadline): () => Promise<Look<true>> {
-    const { cluster, nodeName, progress } = operation;
+    const { cluster, nodeName } = operation;
     const renewTimes: (string | undefined)[] = [];
     let needed: number | undefined;
     return async () => {
@@ -61,8 +42,6 @@ function watchLease(operation: HostOperation, deadline: Deadline): () => Promise
         needed ??= listens ? 1 : 2;
         renewTimes.push((await cluster.kube.lease(NODE_LEASES, nodeName))?.renewTime);
         if (countRenewals(renewTimes) >= needed) return { done: true };
-        if (listens && hasReportedSince(progress.oldKubelet, renewTimes.at(-1), node?.reportedAt))
-            return { done: true };
         if (!listens || node === undefined)
             await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
         if (!listens) return { seen: `nothing listens on port ${port}` };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { noteOldKubelet, waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
+import { waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
 import { address, cluster, node, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
@@ -38,28 +38,6 @@ describe("waiting for kubelet after a restart", () => {
         const { lease } = scene().operation.held;
         const { operation } = worker("127.0.0.1", { kube: { lease: async () => lease } });
         await assert.rejects(waitForKubelet(within(operation, 0.3)), /is not renewing the Lease of Node w1/);
-    });
-
-    it("needs no further renewal if the Lease and the status have both changed since the old kubelet exited", async () => {
-        const [OLD, NEW] = ["2026-01-01T00:00:00Z", "2026-01-01T00:00:05Z"];
-        const restarted = async (oldOneListens: boolean, after: { renewTime: string; reportedAt: string }) => {
-            let now = { listens: oldOneListens, renewTime: OLD, reportedAt: OLD };
-            const { lease } = scene().operation.held;
-            const { operation } = worker(undefined, {
-                target: { reach: async () => (now.listens ? "open" : "refused") },
-                kube: {
-                    lease: async () => ({ ...lease, renewTime: now.renewTime }),
-                    node: async () => node("w1", { reportedAt: now.reportedAt }),
-                },
-            });
-            await noteOldKubelet(operation);
-            now = { listens: true, ...after };
-            await waitForKubelet(within(operation, 0.1));
-        };
-        await restarted(false, { renewTime: NEW, reportedAt: NEW });
-        await assert.rejects(restarted(true, { renewTime: NEW, reportedAt: NEW }), /is not renewing/);
-        await assert.rejects(restarted(false, { renewTime: NEW, reportedAt: OLD }), /is not renewing/);
-        await assert.rejects(restarted(false, { renewTime: OLD, reportedAt: NEW }), /is not renewing/);
     });
 
     it("reports a kubelet that does not listen", async () => {
