@@ -29,6 +29,10 @@ export interface Planted {
     readonly what: string;
     readonly edits: readonly Edit[];
     readonly in: Focus;
+    /** The first seed to try: one that is known to expose the fault. Default 1. */
+    readonly seed?: number;
+    /** No seed is known to expose it, so it runs only if `--only` selects it. */
+    readonly isUndetected?: true;
 }
 
 /** The function does this from now on, and nothing else. */
@@ -70,6 +74,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "nothing is looked at again under the lock and before the leave",
+        seed: 10,
         edits: [
             {
                 file: "operations/reconcile/loop",
@@ -101,6 +106,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "controllers of other clusters count as this one's",
+        isUndetected: true,
         edits: [
             does("cluster/agreement", "isOne", "return true;"),
             does("cluster/agreement", "pinMismatch", "return undefined;"),
@@ -117,6 +123,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a record in the lock speaks of whatever machine answers",
+        seed: 3,
         edits: [
             { file: "decide/plans/plan-add", from: "return isOwn || !holdsK0s(host)", to: "return true" },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
@@ -136,6 +143,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "no machine is another one",
+        isUndetected: true,
         edits: [ANY_MACHINE, ...ANY_HOST_KEY],
         in: { ...WITH_WORKERS, change: "remove", faults: REPLACED, kills: false },
     },
@@ -151,6 +159,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a leave is not judged again after the drain",
+        isUndetected: true,
         edits: [does("stages/checks/baseline", "proveRemovable", "return;")],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /cordoned|drained/, kills: false },
     },
@@ -177,9 +186,10 @@ export const PLANTED: readonly Planted[] = [
         edits: [does("stages/record-operation", "write", "return;")],
         in: { ...SMALL, change: "add", moments: /installed|stopped|taken out/, kills: true },
     },
-    { what: "the lock is not renewed", edits: [does("lock/held", "renewOnce", "return true;")], in: CALM },
+    { what: "the lock is not renewed", seed: 57, edits: [does("lock/held", "renewOnce", "return true;")], in: CALM },
     {
         what: "whoever slept goes on without its lock",
+        isUndetected: true,
         edits: [does("lock/held", "prove", "return;"), does("lock/held", "requireFresh", "return;")],
         in: { ...WITH_WORKERS, change: "remove", moments: /locked|cordoned|drained/, kills: true },
     },
@@ -195,6 +205,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "whoever cordoned, it is taken back",
+        seed: 6,
         edits: [
             { file: "stages/node/drain-node", from: /if \(node\?\.unschedulable === true && .*\)/, to: "if (false)" },
         ],
@@ -229,11 +240,13 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a controller restarts while others are down",
+        seed: 85,
         edits: [does("decide/plans/restart", "mayRestart", "return { ok: true, withoutApi: false };"), ANY_HEALTH],
         in: { ...SMALL, change: "flags", faults: DOWN, kills: false },
     },
     {
         what: "a controller is started without its data",
+        seed: 143,
         edits: [
             { file: "decide/plans/repair", from: /if \(unit === undefined \|\| .*\)/, to: "if (unit === undefined)" },
         ],

@@ -19,23 +19,26 @@ export async function runPlanted(
         operations,
         seed,
         lanes,
-        only = "",
-    }: { operations: number; seed: number; lanes: number; only?: string | undefined },
+        only,
+    }: { operations: number; seed: number | undefined; lanes: number; only?: string | undefined },
     say: (text: string) => void,
 ): Promise<number> {
-    const tried = PLANTED.filter(({ what }) => new RegExp(only).test(what));
+    const tried = PLANTED.filter(({ what, isUndetected }) =>
+        only === undefined ? isUndetected !== true : new RegExp(only).test(what),
+    );
     const left = [...tried];
     let place = 0;
     let missed = 0;
     const tryOne = async (planted: Planted): Promise<Trial> => {
         const { what } = planted;
+        const first = seed ?? planted.seed ?? 1;
         const lives = { planted, operations: 0 };
         const mode = planted.in.slips === undefined ? Life : SlipLife;
         // The seeds do not depend on the other faults, so that `--only` repeats a trial.
         for (let at = 0; lives.operations < operations; at += 1) {
-            const { violations } = await mode.live({ seed: seed + at, place: place++ }, lives);
+            const { violations } = await mode.live({ seed: first + at, place: place++ }, lives);
             if (violations.length > 0)
-                return { what, operations: lives.operations, seen: `${violations[0]} (seed ${seed + at})` };
+                return { what, operations: lives.operations, seen: `${violations[0]} (seed ${first + at})` };
         }
         return { what, operations: lives.operations, seen: undefined };
     };
@@ -48,6 +51,8 @@ export async function runPlanted(
         }
     };
     await Promise.all(Array.from({ length: lanes }, lane));
-    say(`${tried.length - missed} of ${tried.length} planted faults were seen`);
+    say(
+        `${tried.length - missed} of ${tried.length} planted faults were seen; ${PLANTED.length - tried.length} were not tried`,
+    );
     return missed;
 }

@@ -68,7 +68,7 @@ async function main(): Promise<void> {
     const wanted = wholeNumber("operations", values.operations);
     const clusters = values.clusters === undefined ? undefined : wholeNumber("clusters", values.clusters);
     const first = values.seed === undefined ? Math.floor(Math.random() * 1e6) : wholeNumber("seed", values.seed, 0);
-    console.log(`soak: seed ${first}`);
+    if (!values.planted) console.log(`soak: seed ${first}`);
     // Each of many processes would listen to them, and stay in memory as long as they do.
     for (const stream of [process.stdout, process.stderr]) {
         stream.on("error", () => undefined);
@@ -78,7 +78,8 @@ async function main(): Promise<void> {
     const lanes = wholeNumber("lanes", values.lanes);
     hurryTime();
     if (values.planted) {
-        const missed = await runPlanted({ operations: wanted, seed: first, lanes, only: values.only }, (text) =>
+        const seed = values.seed === undefined ? undefined : first;
+        const missed = await runPlanted({ operations: wanted, seed, lanes, only: values.only }, (text) =>
             log.say(text),
         );
         process.exit(missed === 0 ? 0 : 1);
