@@ -77,5 +77,10 @@ function ownerOf({ annotations }: NodeObject): string | undefined {
 }
 
 function identityOf({ name, machineId, addresses, annotations }: NodeObject): Omit<DepartingNode, "owner" | "host"> {
-    return { nodeName: name, machineId, peerAddress: addresses[0], ...defined({ token: annotations[TOKEN_ANNOTATION] }) };
+    return {
+        nodeName: name,
+        machineId,
+        peerAddress: addresses[0],
+        ...defined({ token: annotations[TOKEN_ANNOTATION] }),
+    };
 }
