@@ -29,7 +29,8 @@ export async function joinOverlapping(node: Node, options: JoinOptions): Promise
     const complete = async (): Promise<Joined> => {
         await withSession(resumed, ({ cluster }) => waitForNode({ ...voter, cluster, held: NO_LOCK }));
         resumed.isStarting = false;
-        return reconcile(resumed, joinTask(run, { ...options, failed, hasYielded: true }));
+        const isRepair = voter.isRepair === true;
+        return reconcile(resumed, joinTask(run, { ...options, failed, isRepair, hasYielded: true }));
     };
     return run.inFlight.track(resumed, "add", () =>
         complete().catch((error: unknown) => {
