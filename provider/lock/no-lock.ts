@@ -11,3 +11,10 @@ export const NO_LOCK: HeldLock = {
         return noLock();
     },
 };
+
+/** For work on a host without its cluster: the check of the host's marker before each change takes the place of a lock. */
+export const MARKER_AS_LOCK: Pick<HeldLock, "prove" | "record" | "found"> = {
+    prove: () => Promise.resolve(),
+    record: () => Promise.resolve(),
+    found: undefined,
+};

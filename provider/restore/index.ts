@@ -9,6 +9,7 @@ import { prefixedLog } from "../basics/log";
 import type { OpenHost } from "../cluster/shared-controller";
 import { planRestore, type ProbedNode, type RestorePlan, restoreToken } from "../decide/plans/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
+import { MARKER_AS_LOCK } from "../lock/no-lock";
 import { kindOf } from "../model/inputs";
 import type { BackupFacts } from "../model/restore";
 import { fenceController, prepareTarget, redirectWorkers, restoreController } from "../pipelines/restore-cluster";
@@ -101,8 +102,7 @@ async function apply(
         ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
         token: restoreToken(archive.facts),
         begunBefore: true,
-        // There is no cluster to hold a lock. Every change on the host checks its marker instead.
-        held: { prove: () => Promise.resolve(), record: () => Promise.resolve(), found: undefined },
+        held: MARKER_AS_LOCK,
         cluster: { config: archive.config, helperFacts: archive.facts },
     });
     const fence = async (nodes: readonly ProbedNode[]): Promise<void> => {

@@ -17,16 +17,10 @@ import type { Prefetch } from "../create/prefetch";
 import { checkedDependents } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
 import { machineOn, openTarget, probeTarget } from "../reconcile/target";
+import { MARKER_AS_LOCK } from "../../lock/no-lock";
 import { type Joiner, openJoiners, refuseJoiners } from "./joiners";
 import { survey } from "./survey";
 import { rollBack } from "./ticket";
-
-/** Locks live in the cluster. Until it exists, the check of the marker before each change on the host takes their place. */
-const MARKER_AS_LOCK: Founder["held"] = {
-    prove: () => Promise.resolve(),
-    record: () => Promise.resolve(),
-    found: undefined,
-};
 
 /**
  * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.

@@ -1,6 +1,7 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { counted } from "../../basics/text";
 import { markerOf } from "../../decide/state/identity";
+import { MARKER_AS_LOCK } from "../../lock/no-lock";
 import { flagValue } from "../../model/flags";
 import { bundlesOf } from "../../model/image-bundles";
 import { type Installation, type Machine, newProgress, runsWorkloads } from "../operation";
@@ -17,12 +18,11 @@ export function bundleReceiver(machine: Machine): Installation | undefined {
     const files = bundlesOf(machine.inputs);
     if (marker === undefined || Object.keys(files).length === 0) return undefined;
     const { owner, token, nodeName, clusterId } = marker;
-    const unlocked = (): Promise<void> => Promise.resolve();
     return {
         ...machine,
         ...{ token, nodeName, peerAddress: machine.inputs.host, begunBefore: false, progress: newProgress() },
         inputs: { ...machine.inputs, owner, files },
-        held: { prove: unlocked, record: unlocked, found: undefined },
+        held: MARKER_AS_LOCK,
         cluster: { config: undefined, helperFacts: { clusterId } },
     };
 }
