@@ -71,6 +71,10 @@ describe("pulumi-mke restore", function () {
             metadata: { name: "pulumi-mke-control-plane", namespace: "kube-system", labels },
             spec: {},
         });
+        for (const name of ["k0s-ctrl-lost", "k0s-endpoint-reconciler"]) {
+            const metadata = { name, namespace: "kube-node-lease" };
+            sim.cluster.store.create(RESOURCES.leases, { metadata, spec: { holderIdentity: "the lost leader" } });
+        }
         archive =
             (await pulumiMke(["backup", hostsFile(), "--to", folder.path, "--unencrypted"])).stdout.split(" ")[0] ?? "";
     });
@@ -105,6 +109,7 @@ describe("pulumi-mke restore", function () {
         await sim.pass(60);
         assert.deepEqual(differences(sim, ["c4", "w1"]), []);
         assert.deepEqual(sim.cluster.store.list(RESOURCES.leases, "kube-system"), []);
+        assert.equal(sim.cluster.store.get(RESOURCES.leases, "k0s-endpoint-reconciler", "kube-node-lease"), undefined);
         const { files, units } = sim.find("c4");
         assert.deepEqual([files.text(KEY), files.owner(KEY).user], ["key", "kube-apiserver"]);
         for (const flag of ["--profile=lab", "--token-file=/etc/k0s/k0stoken"])

@@ -3,11 +3,13 @@ import { apiAccessOf, apiServerOf, splitHostPort } from "../../adapters/k0s/api-
 import { withServer } from "../../adapters/kube/kubeconfig";
 import type { Deadline, Look } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { optional } from "../../basics/optional";
 import { NODE_LEASES, readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/helper";
 import { REMOVED_ANNOTATION, type RemovedController } from "../../cluster/removed-controllers";
 import { formerAddresses } from "../../decide/plans/plan-restore";
 import { staleAfterRestore } from "../../decide/state/after-restore";
+import { electionsWonBy } from "../../decide/state/controller-lease";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { normalAddress, shareAddress, withPort } from "../../model/addresses";
 import { memberIdToHex } from "../../model/cluster";
@@ -56,10 +58,15 @@ async function cleanCluster(
     for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
     for (const { name } of await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR))
         await kube.deleteLease(LOCK_NAMESPACE, name);
-    // k0s counts its controllers by these Leases, and renews its own.
+    // k0s counts its controllers by their Leases, and reconciles nothing until those of the lost leader have expired.
+    const leases = await kube.leases(NODE_LEASES);
     const ownLeases = [`k0s-ctrl-${plan.nodeName}`, stale.own.lease];
-    for (const { name } of await kube.leases(NODE_LEASES))
-        if (name.startsWith("k0s-ctrl-") && !ownLeases.includes(name)) await kube.deleteLease(NODE_LEASES, name);
+    const lost = leases
+        .map(({ name }) => name)
+        .filter((name) => name.startsWith("k0s-ctrl-") && !ownLeases.includes(name));
+    for (const { name, resourceVersion } of electionsWonBy(lost, leases))
+        await optional(kube.deleteLease(NODE_LEASES, name, resourceVersion));
+    for (const name of lost) await kube.deleteLease(NODE_LEASES, name);
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
         if (UPGRADING_ANNOTATION in annotations) await kube.annotateNode(name, { [UPGRADING_ANNOTATION]: null });
 
