@@ -24,6 +24,11 @@ export function partialDirectory(inputs: Pick<NodeInputs, "dataDir">): string {
     return posix.join(imagesDirectory(inputs), ".pulumi-mke-partial");
 }
 
+/** Where a bundle that was copied ahead of a join waits for it. */
+export function prefetchedBundle(path: string, inputs: Pick<NodeInputs, "dataDir">): string {
+    return posix.join(partialDirectory(inputs), posix.basename(path));
+}
+
 /** Where a replaced bundle stays until the node is upgraded. */
 export function previousBundle(path: string): string {
     return `${path}.pulumi-mke-previous`;

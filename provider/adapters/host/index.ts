@@ -61,7 +61,7 @@ export interface Host extends HostView {
 
     /** Writes atomically, creating parent directories (0755). The content may be secret. */
     writeFile(path: string, content: string | Buffer, mode: number, deadline: Deadline): Promise<void>;
-    /** Renames a file within its directory, atomically replacing `to`. */
+    /** Renames a file within its file system, atomically replacing `to`. */
     moveFile(from: string, to: string, deadline: Deadline): Promise<void>;
     /** Removes files (not directories); missing ones are fine. */
     removeFiles(paths: readonly string[], deadline: Deadline): Promise<void>;

@@ -55,8 +55,18 @@ export function isUnclaimed(host: HostFacts): boolean {
 /** Whether a host that is about to join a cluster of this version should receive k0s before its join. */
 export function wantsBinaryEarly(host: HostFacts, inputs: NodeInputs, clusterVersion: string): boolean {
     const { version = clusterVersion } = inputs.k0s;
-    if (version !== clusterVersion || host.binary?.version === version) return false;
+    return version === clusterVersion && host.binary?.version !== version && mayReceiveEarly(host, inputs, version);
+}
+
+/** Whether anything may be copied to a host before it joins at this version. */
+export function mayReceiveEarly(host: HostFacts, inputs: NodeInputs, version: string): boolean {
     // `beforeAdd` promises to run before any change, and may prepare the directory or the network.
     if (inputs.hooks.beforeAdd.length > 0 || inputs.adopt === "required") return false;
     return preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
+}
+
+/** The join measures the free disk space again, and must not be refused because of its own files. */
+export function hasRoomForEarlyCopy({ diskFreeMiB }: HostFacts, { preflight }: NodeInputs, bytes: number): boolean {
+    const { minDiskMiB } = preflight;
+    return minDiskMiB === false || diskFreeMiB - bytes / 2 ** 20 >= minDiskMiB;
 }

@@ -3,12 +3,14 @@ import { bothEnd } from "../../basics/both-end";
 import { reasonOf } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import { inputsOnHost } from "../../decide/host/layout";
-import { isUnclaimed, wantsBinaryEarly } from "../../decide/plans/dependents";
+import { isUnclaimed, mayReceiveEarly, wantsBinaryEarly } from "../../decide/plans/dependents";
 import type { AddOnHost } from "../../decide/tasks/add";
 import { shareAddress } from "../../model/addresses";
+import { bundlesOf } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import { withJoinVersion } from "../../model/upgrade";
 import { prefetchBinary, type Prefetching } from "../../stages/files/prefetch-binary";
+import { prefetchBundles, type PrefetchedPaths } from "../../stages/files/prefetch-bundles";
 import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/files/stage-binary";
 import type { Machine } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
@@ -19,11 +21,12 @@ import type { Round } from "../reconcile/task";
 
 type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
 
-/** Controllers join one at a time, and workers after them. Their binaries are copied up front, in parallel and without the lock. */
+/** Controllers join one at a time, and workers after them. Their binaries, and the controllers' image bundles, are copied up front, in parallel and without the lock. */
 export class Prefetch {
     private toDependents: Promise<void> | undefined;
     /** Dependents that are still queued by then copy the binary themselves, so that a large pool does not delay the controllers. */
     private isFinished = false;
+    private removeBundles: (() => Promise<unknown>) | undefined;
 
     private constructor(private readonly node: Node) {}
 
@@ -36,6 +39,7 @@ export class Prefetch {
             return await action(prefetch);
         } catch (error) {
             unused.push(...run.dependents.of(inputs.owner).map(({ owner }) => owner));
+            await prefetch.removeBundles?.();
             throw error;
         } finally {
             prefetch.isFinished = true;
@@ -58,11 +62,16 @@ export class Prefetch {
         const inputs = inputsOnHost(session.inputs, hostFacts);
         const source = helperBinary(session);
         const joins = inputs.role !== "worker" && plan.steps.kind === "join" && plan.undo === undefined;
-        if (!joins || run.prefetched.has(inputs.owner) || !wantsBinaryEarly(hostFacts, inputs, source.version)) return;
+        if (!joins) return;
         const access = { cluster, clusterFacts: facts.cluster };
-        if (this.supplyDependents(source, access) === 0 && !run.inFlight.isAddingController(inputs)) return;
         const target = session.target.onMachine({ machineId: hostFacts.machineId });
-        await this.copy({ ...access, inputs, log, target, hostFacts }, source);
+        const receiver = { ...access, inputs, log, target, hostFacts };
+        const wantsBinary = !run.prefetched.has(inputs.owner) && wantsBinaryEarly(hostFacts, inputs, source.version);
+        const hasDependents = wantsBinary && this.supplyDependents(source, access) > 0;
+        const hasPeers = run.inFlight.isAddingController(inputs);
+        if (wantsBinary && (hasDependents || hasPeers)) await this.copy(receiver, source);
+        if (hasPeers && mayReceiveEarly(hostFacts, inputs, inputs.k0s.version ?? source.version))
+            await this.copyBundles(receiver);
     }
 
     /** Starts copying to the dependents that are not in the cluster, and returns their number. */
@@ -106,6 +115,17 @@ export class Prefetch {
                 .removeFiles([path], commandDeadline())
                 .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
         this.node.run.prefetched.set(inputs.owner, { path, machineId, k0s: inputs.k0s, remove });
+    }
+
+    private async copyBundles(receiver: Prefetching): Promise<void> {
+        const { inputs, log, target } = receiver;
+        if (this.removeBundles !== undefined || Object.keys(bundlesOf(inputs)).length === 0) return;
+        const made: PrefetchedPaths = { files: [], directories: [] };
+        this.removeBundles = () =>
+            target.material
+                .remove(made.files, made.directories, commandDeadline())
+                .catch((error: unknown) => log.line(`could not remove ${made.files.join(", ")}: ${reasonOf(error)}`));
+        await prefetchBundles(receiver, made);
     }
 
     private async discard(owner: string): Promise<void> {

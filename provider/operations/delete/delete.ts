@@ -58,15 +58,17 @@ async function deleteNode(node: StoredNode): Promise<void> {
 }
 
 function deleteTask(node: StoredNode): Task<DeletePlan, void> {
+    let postponed: (() => Promise<void>) | undefined;
     return {
         action: "remove",
         plan: (facts) => planDelete(node, facts),
         onPlanned: (facts) => void (node.blockedBy = blockersOf(facts)),
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
-            await removeNode({ ...round, plan });
+            await removeNode({ ...round, plan }, { postpone: (reset) => void (postponed = reset) });
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
+        afterLock: () => postponed?.(),
         abandon: (refusal) => {
             const guard = refuseEndOfCluster(deleteInRun(node));
             if (guard !== undefined) throw refusedBy(guard, node.state.host);

@@ -39,7 +39,11 @@ export function lockRequest(session: Session, kind: LockKind): LockRequest {
 }
 
 function lockOf({ role }: NodeInputs, node: string, machine = ""): OperationLock {
-    return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machine !== "" && { machine }) };
+    return role === "worker" ? nodeLock(node, machine) : { controlPlane: true, ...(machine !== "" && { machine }) };
+}
+
+export function nodeLock(node: string, machine: string): OperationLock {
+    return { node, ...(machine !== "" && { machine }) };
 }
 
 /** What an interrupted operation left in the lock. A worker's lock cannot be found until its name is known. */

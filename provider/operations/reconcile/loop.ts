@@ -90,7 +90,8 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
     else if (!(await leftToLock(session, plan, wasChanging))) return { refused: plan };
 
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
-    return underLock(session, facts.nodeName, locksMachine ? facts.host?.machineId : undefined, async (held) => {
+    const machineId = locksMachine ? facts.host?.machineId : undefined;
+    const end = await underLock<T>(session, facts.nodeName, machineId, async (held) => {
         const { facts, plan } = await gatherAndPlan(session, task, { held }, first.outlasted);
         if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
         if (isLeaveAlone(plan)) return leaveAlone<T>(plan, log);
@@ -103,6 +104,8 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
         await task.beforeRemovingDead?.({ session, facts, plan, held });
         return { removeFirst: dead.map((identity) => deadNodeOf(run, facts, identity)) };
     });
+    await task.afterLock?.();
+    return end;
 }
 
 /** The removal is an operation of its own, with its own lock. It is attempted once per host. */

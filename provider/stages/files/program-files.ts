@@ -8,7 +8,7 @@ import { LocalFileError, RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { wantedSum } from "../../model/files";
-import { isBundle, partialDirectory, previousBundle } from "../../model/image-bundles";
+import { isBundle, partialDirectory, prefetchedBundle, previousBundle } from "../../model/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { Installation } from "../operation";
@@ -193,23 +193,37 @@ function refuseOthersFiles({ target, begunBefore }: Installation, doing: string,
     });
 }
 
-/** Answers size and time of its writing. */
-async function put(
+type FileToWrite = FilesPlan["write"][number];
+
+/** Returns the file's size and modification time. */
+async function put(operation: Installation, wanted: FileToWrite, deadline: Deadline): Promise<string> {
+    const { inputs, target } = operation;
+    if (!isBundle(wanted.path, inputs)) return upload(operation, wanted, deadline);
+    const [partial, prefetched] = [partialDirectory(inputs), prefetchedBundle(wanted.path, inputs)];
+    await target.material.makeDirectories([{ path: partial, mode: 0o700 }], deadline);
+    const [found] = await target.material.describe([prefetched], deadline);
+    let written = found?.sha256 === wanted.sum ? found.written : undefined;
+    if (written === undefined) written = await upload(operation, wanted, deadline);
+    else {
+        const { mode, user, group } = ownedNow(operation, wanted);
+        await target.material.own([{ path: prefetched, mode, user, group }], deadline);
+        await target.moveFile(prefetched, wanted.path, deadline);
+    }
+    await target.material.remove([prefetched], [partial], deadline);
+    return written;
+}
+
+function upload(
     operation: Installation,
-    { file, sum: sha256, isNew, ...path }: FilesPlan["write"][number],
+    { file, sum: sha256, isNew, ...path }: FileToWrite,
     deadline: Deadline,
 ): Promise<string> {
     const heard = deadline.heardBy((seen) => deadline.tell(`${path.path}: ${seen}`));
-    const { inputs, target } = operation;
-    const partial = isBundle(path.path, inputs) ? partialDirectory(inputs) : undefined;
-    if (partial !== undefined) await target.material.makeDirectories([{ path: partial, mode: 0o700 }], deadline);
     const destination = { ...ownedNow(operation, path), isNew };
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
-        target.putFile(destination, content, { size, sha256 }, heard);
+        operation.target.putFile(destination, content, { size, sha256 }, heard);
     const bytes = Buffer.from(file.content ?? "");
-    const written = await (file.source === undefined
+    return file.source === undefined
         ? send({ size: bytes.length, content: Readable.from([bytes]) })
-        : readShared(file.source, COPYING, send));
-    if (partial !== undefined) await target.material.remove([], [partial], deadline);
-    return written;
+        : readShared(file.source, COPYING, send);
 }

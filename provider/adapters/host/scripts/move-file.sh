@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FROM, FILE (in the same directory)
+# in:  FROM, FILE (on the same file system)
 # out: nothing. FROM atomically replaces FILE.
 
 [ ! -d "$FILE" ] || fail "$FILE is a directory"
