@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { Document } from "yaml";
 import { joinByHand } from "../lab/by-hand";
 import { eventually } from "../lab/checks";
 import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
@@ -42,7 +43,10 @@ export function withK0sctl({ controllers, workers, nodeLocal }: Layout, k0sctl: 
             uploadBinary: true,
             k0sBinaryPath: localPath,
         }));
-        const spec = { hosts, k0s: { version, config: await clusterConfig(nodeLocal) } };
+        const config = new Document(await clusterConfig(nodeLocal));
+        // The provider's bootstrap enables it by default, and k0sctl does not.
+        if (nodeLocal === true) config.setIn(["spec", "network", "nodeLocalLoadBalancing", "enabled"], true);
+        const spec = { hosts, k0s: { version, config } };
         const file = join(folder, "k0sctl.yaml");
         await writeFile(file, JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec }));
         const env = {
