@@ -160,8 +160,10 @@ export const validateSettings = stage(
         const staged = stagedPath(binary);
         if (init === "other" || !(await target.exists(staged, deadline))) return nothingToDo("no staged binary to run");
         const unit = await target.readFile(unitPath(init, kind), deadline);
-        const flags = unit && argumentsIn(unit.toString("utf8"), init)?.slice(1);
-        if (flags === undefined) return nothingToDo("the service was not created by `k0s install`");
+        const args = unit && argumentsIn(unit.toString("utf8"), init);
+        if (args === undefined) return nothingToDo("the service was not created by `k0s install`");
+        // k0s 1.34 and 1.35 run with this flag, although their `k0s install` rejects it.
+        const flags = args.slice(1).filter((flag) => !flag.startsWith("--ignore-pre-flight-checks"));
         const output = await rejection(target.installService(staged, kind, flags, deadline));
         if (output === undefined) return "accepted";
         // For example a deleted token file, which a running node does not need.
