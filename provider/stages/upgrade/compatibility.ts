@@ -12,6 +12,7 @@ import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";
 import { describeRenamed, renamedTo } from "../../decide/state/renamed";
 import { runsWorker } from "../../decide/state/role";
+import { splitFlag } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
 import { dropInProblem, isContainerdDropIn, movesToContainerd2, upgradePathProblem } from "../../model/upgrade";
@@ -163,7 +164,7 @@ export const validateSettings = stage(
         const args = unit && argumentsIn(unit.toString("utf8"), init);
         if (args === undefined) return nothingToDo("the service was not created by `k0s install`");
         // k0s 1.34 and 1.35 run with this flag, although their `k0s install` rejects it.
-        const flags = args.slice(1).filter((flag) => !flag.startsWith("--ignore-pre-flight-checks"));
+        const flags = args.slice(1).filter((flag) => splitFlag(flag).name !== "--ignore-pre-flight-checks");
         const output = await rejection(target.installService(staged, kind, flags, deadline));
         if (output === undefined) return "accepted";
         // For example a deleted token file, which a running node does not need.
