@@ -92,11 +92,13 @@ describeEngine("secrets", (start) => {
             backups.remove();
         }
         texts["the events"] = JSON.stringify(events.filter((event) => !isOfSdk(event)));
-        texts["the output"] = withoutLog(engine.output.join(""), events);
+        const streams = [engine.output.join(""), engine.verboseLog.join("")];
+        texts["the output"] = withoutLog(streams.join("\n"), events);
         texts["the command lines on the hosts"] = sim.hosts.flatMap(({ commandLines }) => commandLines).join("\n");
         texts["the objects of the cluster"] = objectsOf(sim);
         // What is known to hold them, so that the scan would have found them.
         assert.ok(planted.in(await engine.grpcLog()).includes("registryPassword"));
+        assert.ok(planted.in(engine.verboseLog.join("")).includes("registryPassword"));
         for (const [where, text] of Object.entries(texts)) {
             assert.notEqual(text, "", `${where} is empty`);
             assert.deepEqual([where, planted.in(text)], [where, []]);

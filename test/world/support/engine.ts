@@ -40,6 +40,8 @@ export interface EngineOptions {
 export class Engine {
     /** Every line the engine and the provider wrote, for tests that look for secrets or progress. */
     readonly output: string[] = [];
+    /** The CLI's stderr in `verbose` mode. Merged into `output`, its lines would start after stdout's progress dots. */
+    readonly verboseLog: string[] = [];
     private exported: { readonly written: string; readonly state: Deployment } | undefined;
 
     private constructor(
@@ -225,7 +227,7 @@ export class Engine {
         signal?.throwIfAborted();
         return {
             onOutput: (text) => this.take(text),
-            ...(verbose && { ...HIGHEST_VERBOSITY, onError: (text: string) => this.take(text) }),
+            ...(verbose && { ...HIGHEST_VERBOSITY, onError: (text: string) => this.verboseLog.push(text) }),
             ...(onEvent !== undefined && { onEvent }),
             ...(signal !== undefined && { signal }),
         };
