@@ -92,7 +92,8 @@ function describeBackups(cli: string, k0s: string): void {
             await bootMachine(b1);
             const hosts = join(folder.path, "hosts.yaml");
             writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
-            const controllers = [{ host: b1.address, preflight: { cgroupV2: false, minDiskMiB: false } }];
+            const preflight = { cgroupV2: false, minDiskMiB: false };
+            const controllers = [{ host: b1.address, installFlags: ["--ignore-pre-flight-checks=true"], preflight }];
             writeFileSync(hosts, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
             const args = ["restore", hosts, "--from", join(directory, name), "--on", b1.address, "--k0s-binary", k0s];
             process.env["PULUMI_MKE_BACKUP_PASSPHRASE"] = PASSPHRASE;

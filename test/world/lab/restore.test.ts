@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, it } from "mocha";
+import { type Ended, pulumiMke } from "../../cli/command";
+import { temporaryFolder } from "../support/program";
+import { assertCluster, eventually, everything } from "./checks";
+import { binaryIn, clusterProgram, type Layout } from "./from-blank";
+import { membersSeenFrom, readyNodes, tracesOn } from "./inspect";
+import { describeOnOwnLab } from "./lab";
+import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, on, w1 } from "./machines";
+
+const CLI = join(__dirname, "../../../cli/main.js");
+const OPTIONS = { controllers: [c1, c2, c3], bootstrap: false, external: false } as const;
+const KEPT_DATABASES = "ls /var/lib/pulumi-mke/preserved/*-etcd-*/member/snap/db";
+
+describeOnOwnLab("a restore beside a surviving controller, from an archive of `k0s backup`", OPTIONS, (lab) => {
+    const folder = temporaryFolder("lab-restore");
+    const archive = join(folder.path, "backup.tar.gz");
+    let clusterId: string;
+    after(() => folder.remove());
+
+    async function up(controllers: Layout["controllers"]): Promise<void> {
+        const layout = { controllers, workers: [w1], nodeLocal: true };
+        for (const machine of [...controllers, w1]) await lab().placeImage(machine);
+        const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+        await lab().engine.up(clusterProgram(layout, k0s, { backup: { skip: true } }), { refresh: true });
+        await assertCluster(layout);
+    }
+
+    function argsFor(target: Machine, gone: readonly Machine[]): string[] {
+        const flags = gone.flatMap(({ address }) => ["--gone", address]);
+        return ["restore", "-", "--from", archive, "--on", target.address, ...flags, "--confirm", clusterId];
+    }
+
+    async function restore(args: readonly string[]): Promise<Ended> {
+        const ended = await pulumiMke(args, JSON.stringify(await lab().engine.state()));
+        console.log(ended.stdout + ended.stderr);
+        return ended;
+    }
+
+    /** Kills the command with SIGKILL shortly after the stage has started. */
+    async function killDuring(stage: string, args: readonly string[]): Promise<void> {
+        const child = spawn(process.execPath, [CLI, ...args], { env: { ...process.env, PULUMI_MKE_LOG: "debug" } });
+        let output = "";
+        for (const stream of [child.stdout, child.stderr])
+            stream.on("data", (chunk: Buffer) => {
+                output += chunk.toString();
+                if (output.includes(`: ${stage} …\n`)) setTimeout(() => child.kill("SIGKILL"), 200);
+            });
+        child.stdin.end(JSON.stringify(await lab().engine.state()));
+        await once(child, "close");
+        console.log(output);
+        assert.equal(child.signalCode, "SIGKILL", `the restore ended before "${stage}"`);
+    }
+
+    async function assertRestoredOn(target: Machine): Promise<void> {
+        const members = await membersSeenFrom(target);
+        assert.deepEqual(
+            members.map(({ peer }) => peer),
+            [`https://${target.address}:2380`],
+        );
+        assert.equal(await on(target, "k0s kubectl get secrets -o name"), "secret/before\n");
+        await eventually(120, async () => assert.deepEqual(await readyNodes(target), [target.name, w1.name]));
+    }
+
+    it("is refused while etcd has quorum", async () => {
+        await up([c1, c2, c3]);
+        clusterId = await on(c1, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+        await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
+        const encoded = await on(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
+        writeFileSync(archive, Buffer.from(encoded, "base64"), { mode: 0o600 });
+        await on(c1, "k0s kubectl create secret generic after --from-literal=word=lost");
+
+        const before = await everything(c1, [c1, c2, c3, w1]);
+        const { code, stderr } = await restore(argsFor(c1, []));
+        assert.notEqual(code, 0);
+        assert.match(stderr, /etcd has quorum on/);
+        assert.deepEqual(await everything(c1, [c1, c2, c3, w1]), before);
+    });
+
+    it("resumes on the survivor after each kill, and keeps its etcd data", async () => {
+        for (const machine of [c2, c3]) await destroyMachine(machine);
+        const args = argsFor(c1, [c2, c3]);
+        const stages = ["resetting", "restoring the backup", "deleting stale objects", "redirecting the worker"];
+        for (const stage of stages) await killDuring(stage, args);
+        assert.equal((await restore(args)).code, 0);
+        await assertRestoredOn(c1);
+        assert.equal((await on(c1, KEPT_DATABASES)).trim().split("\n").length, 1);
+    });
+
+    it("is followed by one up --refresh that adds a controller", async () => {
+        await bootMachine(c2);
+        await up([c1, c2]);
+    });
+
+    it("fences the survivor when it restores on a new machine", async () => {
+        await destroyMachine(c1);
+        await bootMachine(c4);
+        await lab().placeImage(c4);
+        assert.equal((await restore(argsFor(c4, [c1, c3]))).code, 0);
+        await assertRestoredOn(c4);
+        assert.match(await on(c2, KEPT_DATABASES), /snap\/db\n$/);
+        assert.deepEqual(await tracesOn(c2), []);
+        await up([c2, c4]);
+    });
+});
