@@ -117,7 +117,7 @@ function resume(
 function withinRights({ host, state, cluster }: AddSituation, course: Course): Course {
     const { ours, why } = isOurs(host, state, cluster.helper);
     if (ours || course.steps.machine === "none") return { ...course, touchesHost: ours };
-    return withoutHost(course, `no changes are made on ${host.address}: ${why}`);
+    return withoutHost(course, `${host.address} is neither stopped nor reset: ${why}`);
 }
 
 /**

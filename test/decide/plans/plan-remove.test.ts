@@ -167,7 +167,7 @@ describe("planning a removal", () => {
         assert.equal(plan.touchesHost, false);
         assert.equal(plan.steps.machine, "none");
         assert.equal(plan.steps.leave, "leave");
-        assert.match(plan.notes.join(), /no changes are made on 10\.0\.0\.3/);
+        assert.match(plan.notes.join(), /10\.0\.0\.3 is neither stopped nor reset/);
     });
 
     it("leaves a node alone that its replacement of this process has claimed", () => {
