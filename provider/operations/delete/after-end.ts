@@ -11,12 +11,10 @@ import { resetAfterEnd } from "../../pipelines/end-cluster";
 import { skippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
-import type { Node } from "../reconcile/session";
+import type { Node, StoredNode } from "../reconcile/session";
 import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reconcile/target";
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
-
-type StoredNode = Node & { readonly state: NodeOutputs };
 
 /** Resets the host if the end of its cluster is on record, in this run or in the host's marker. Returns false otherwise. */
 export async function removedAfterEnd(node: StoredNode): Promise<boolean> {

@@ -20,6 +20,7 @@ import type { TrackedNode } from "../../run/in-flight";
 import { withLogin } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
 import { expectedPaths, followLayout, probePaths } from "./layout";
 import { briefSeconds, logOf, openTarget } from "./target";
 
@@ -41,6 +42,8 @@ export interface Node extends TrackedNode {
     /** Hosts of the dead nodes whose removal this operation has attempted. */
     readonly removedFirst: string[];
 }
+
+export type StoredNode = Node & { readonly state: NodeOutputs };
 
 /** A dead node that another operation removes. Its state is what the cluster or the engine has shown. */
 export type DeadNode = Node & { readonly state: DepartingNode };

@@ -16,13 +16,11 @@ import { reconcile, repeat } from "../reconcile/loop";
 import { controllersOf, DEFAULT_POOL, hostOperationOf } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import type { End } from "../reconcile/retry-policy";
-import type { Node, Session } from "../reconcile/session";
+import type { Session, StoredNode } from "../reconcile/session";
 import type { Round } from "../reconcile/task";
 import { ifStillUnreachable } from "../update/on-host";
 import { editOf, withAbandonedUpgrade } from "../update/repair";
 import { dependentsToUpgrade } from "./start-upgrade";
-
-type StoredNode = Node & { readonly state: NodeOutputs };
 
 /** The nodes that a prepared node queues with, and how many of them are upgraded at a time. */
 export interface Prepared {
