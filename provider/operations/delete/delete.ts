@@ -26,14 +26,15 @@ import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
-import { newNode, type Node } from "../reconcile/session";
+import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
 import { removedAfterEnd, resetAlone, withStateDeleteAdvice } from "./after-end";
 import { beforeSuccessor } from "./delete-first";
 
 type DeletePlan = RemovePlan | EndOfCluster;
-type StoredNode = Node & { inputs: NodeInputs; readonly state: NodeOutputs };
+/** `inputs` is writable, because a delete switches to the credentials that work. */
+type NodeToDelete = StoredNode & { inputs: NodeInputs };
 
 /**
  * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the removal, and
@@ -41,11 +42,11 @@ type StoredNode = Node & { inputs: NodeInputs; readonly state: NodeOutputs };
  */
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
-    const node: StoredNode = newNode(run, run.removalInputs(state), state);
+    const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
     await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node)));
 }
 
-async function deleteNode(node: StoredNode): Promise<void> {
+async function deleteNode(node: NodeToDelete): Promise<void> {
     node.inputs = await withWorkingLogin(node);
     if (await removedAfterEnd(node)) return;
     try {
@@ -57,7 +58,7 @@ async function deleteNode(node: StoredNode): Promise<void> {
     }
 }
 
-function deleteTask(node: StoredNode): Task<DeletePlan, void> {
+function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
     let postponed: (() => Promise<void>) | undefined;
     return {
         action: "remove",
@@ -81,7 +82,7 @@ function deleteTask(node: StoredNode): Task<DeletePlan, void> {
  * A healthy controller first removes the dead ones that were dropped with it: they block it, and the engine does not
  * start their deletes while it depends on them.
  */
-function planDelete(node: StoredNode, current: Facts): DeletePlan | LeaveAlone | Refusal {
+function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone | Refusal {
     const { run, state } = node;
     const decide = (facts: Facts): DeletePlan | LeaveAlone | Refusal => {
         const own = decideDelete(facts);
@@ -102,14 +103,14 @@ function planDelete(node: StoredNode, current: Facts): DeletePlan | LeaveAlone |
 }
 
 /** `destroy` declares nothing. It drops all hosts of a control plane that has opted in, with the settings that this node has stored. */
-function droppingComponent({ run, state, inputs }: StoredNode): Component | undefined {
+function droppingComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
     const isDestroy = run.declarations.nodes().length === 0;
     if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
-function deleteInRun({ run: { declarations, program }, state: node }: StoredNode): DeleteInRun {
+function deleteInRun({ run: { declarations, program }, state: node }: NodeToDelete): DeleteInRun {
     // A component without hosts appears only in the manifest.
     const group = declarations
         .groups()
