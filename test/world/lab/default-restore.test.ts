@@ -12,6 +12,7 @@ import {
     timed,
 } from "./default-cluster";
 import { binaryIn } from "./from-blank";
+import { clusterIdSeenFrom } from "./inspect";
 import { c1, c2, c3, c4, c5, destroyMachine, machineAt, on, w1 } from "./machines";
 import { apply } from "./pods";
 
@@ -82,7 +83,7 @@ describeOnDefaultCluster("a default cluster that loses all controllers", [c1, c2
     });
 
     it("is restored on a new machine at a new address", async () => {
-        const id = await on(c1, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+        const id = await clusterIdSeenFrom(c1);
         const gone = cluster.controllers.flatMap(({ address }) => ["--gone", address]);
         for (const machine of cluster.controllers) await destroyMachine(machine);
         cluster = { ...cluster, controllers: [c4, c5, c6] };

@@ -138,6 +138,10 @@ export async function etcdMembersSeenFrom(machine: Machine): Promise<SeenObject[
     }));
 }
 
+export function clusterIdSeenFrom(machine: Machine): Promise<string> {
+    return on(machine, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+}
+
 /** Paths and units of k0s that are left on a machine; empty after a clean removal. */
 export async function tracesOn(machine: Machine): Promise<string[]> {
     const script = [

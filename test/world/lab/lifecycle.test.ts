@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, eventually, untilNodesAreSteady } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
-import { tracesOn } from "./inspect";
+import { clusterIdSeenFrom, tracesOn } from "./inspect";
 import { describeOnOwnLab } from "./lab";
 import { bootMachine, c1, c2, c3, destroyMachine, machineAt, on, w1 } from "./machines";
 import { BUDGET, replicasDuring, startPods } from "./pods";
@@ -13,8 +13,6 @@ const w2 = machineAt("w2", 22);
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true };
 const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
 const DATABASE = "/var/lib/k0s/etcd/member/snap/db";
-
-const clusterId = (): Promise<string> => on(c1, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
 
 describeOnOwnLab(
     "the life of a cluster, one Pulumi command per step",
@@ -37,7 +35,7 @@ describeOnOwnLab(
                 for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
             });
             await startPods(c1);
-            firstId = await clusterId();
+            firstId = await clusterIdSeenFrom(c1);
         });
 
         it("upgrades every node to K0S_UPGRADE_BINARY within the disruption budget", async function () {
@@ -72,7 +70,7 @@ describeOnOwnLab(
                 () => up(true),
             );
             assert.deepEqual([voters, clusterIds.length], [[3, 2, 3], 1]);
-            assert.equal(await clusterId(), firstId);
+            assert.equal(await clusterIdSeenFrom(c1), firstId);
             await assertCluster(LAYOUT);
         });
 
@@ -86,7 +84,7 @@ describeOnOwnLab(
         it("bootstraps a new cluster on the same machines", async () => {
             await up();
             await assertCluster(LAYOUT);
-            assert.notEqual(await clusterId(), firstId);
+            assert.notEqual(await clusterIdSeenFrom(c1), firstId);
         });
 
         it("does not start the first controller alone without its etcd data, unless its seal is removed", async () => {

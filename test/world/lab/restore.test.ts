@@ -8,7 +8,7 @@ import { type Ended, pulumiMke } from "../../cli/command";
 import { temporaryFolder } from "../support/program";
 import { assertCluster, eventually, everything } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
-import { membersSeenFrom, readyNodes, tracesOn } from "./inspect";
+import { clusterIdSeenFrom, membersSeenFrom, readyNodes, tracesOn } from "./inspect";
 import { describeOnOwnLab } from "./lab";
 import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, on, w1 } from "./machines";
 
@@ -68,7 +68,7 @@ describeOnOwnLab("a restore beside a surviving controller, from an archive of `k
 
     it("is refused while etcd has quorum", async () => {
         await up([c1, c2, c3]);
-        clusterId = await on(c1, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+        clusterId = await clusterIdSeenFrom(c1);
         await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
         const encoded = await on(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
         writeFileSync(archive, Buffer.from(encoded, "base64"), { mode: 0o600 });
