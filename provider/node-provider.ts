@@ -64,18 +64,17 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     const change = <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> =>
         run.turns.watching(() => asOperation(() => tellingEnd(nameOf(bag), didBy, action)));
     const stored = (outs: NodeOutputs): Bag => {
-        run.declarations.applied(outs);
+        run.program.applied(outs);
         return load.state().encodeOutputs(outs);
     };
     return {
         async check(olds, news) {
             const { inputs, failures: invalid } = load.check().check(kind, news);
-            run.program.checked(olds, news, inputs);
             run.dependents.checked(news);
-            run.declarations.checked(kind, olds, news, inputs);
+            run.program.checked(kind, olds, news, inputs);
             const failures = [...invalid, ...versionFailures(olds, inputs)];
             if (failures.length === 0)
-                await toldOnce(nameOf(news), () => load.review().reviewOf(run).checked(kind, olds, news, inputs));
+                await toldOnce(nameOf(news), () => load.review().reviewOf(run).checked(kind, olds, inputs));
             return { inputs, failures };
         },
 
@@ -92,8 +91,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 remember(old);
                 requireUpgradePath(olds, news, result);
                 requireInstallableSuccessor(olds, news, result);
-                run.program.diffed(old, news, result);
-                run.declarations.diffed(kind, old, news, isReplaced);
+                run.program.diffed(kind, old, news, result);
                 await review.diffed(kind, old, news, result);
                 // The controllers that a resource names from now on belong to its cluster. Only a worker's successor may join another.
                 const mayMove = isReplaced && kind === "worker";
@@ -106,8 +104,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         async create(inputs) {
             remember(inputs);
             const given = asChecked(inputs);
-            run.declarations.creating(kind, given.owner);
-            const { clusterId } = run.declarations.resourceOf(given) ?? {};
+            run.program.creating(given);
+            const { clusterId } = run.program.resourceOf(given) ?? {};
             const { id, outs } = await change(
                 inputs,
                 ({ outs: { origin = "created" } }) => origin,

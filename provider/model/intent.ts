@@ -31,6 +31,8 @@ export interface ListedHost {
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** `DeclaredGroup[]` as JSON. */
     readonly manifest?: string;
+    /** `Links[]` as JSON, in the order of the manifest. */
+    readonly links?: string;
     readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;

@@ -28,10 +28,26 @@ export const STORED_MANIFEST = "__manifest";
 
 /** Returns no groups for anything but a manifest. */
 export function parseManifest(text: unknown): DeclaredGroup[] {
+    const groups = parseList(text);
+    return groups.every(isGroup) ? groups : [];
+}
+
+/**
+ * What a group's `cluster` names: controller addresses, and the prefix of a control plane. The engine shows no inputs of a skipped or
+ * untargeted node, so these are the only sign of its cluster. They accompany the manifest, one list per group, and are never stored.
+ */
+export type Links = readonly string[];
+
+/** Undefined for a group whose `cluster` is an output of unknown origin. */
+export function parseLinks(text: unknown): (Links | undefined)[] {
+    return parseList(text).map((links) => (Array.isArray(links) ? links.map(String) : undefined));
+}
+
+function parseList(text: unknown): unknown[] {
     if (typeof text !== "string" || holdsUnknown(text)) return [];
     try {
-        const groups: unknown = JSON.parse(text);
-        return Array.isArray(groups) && groups.every(isGroup) ? groups : [];
+        const list: unknown = JSON.parse(text);
+        return Array.isArray(list) ? list : [];
     } catch {
         return [];
     }
@@ -57,9 +73,13 @@ export interface DeclaredNode {
     /** Of the machine at `host`. */
     readonly machineId?: string | undefined;
     readonly clusterId?: string | undefined;
-    /** `declared`: only a manifest names it, for example under `--target`. `pending`: checked by the engine, but not joined. */
+    readonly links?: Links | undefined;
+    /** `declared`: the engine has not checked it, because it is untargeted or skipped. `pending`: checked, but not joined. */
     readonly progress: "declared" | "pending" | "joined";
 }
+
+/** A node operation of this run that has failed. */
+export type Failure = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
 /** What a run knows about the nodes that it removes. */
 export interface Departures {

@@ -30,3 +30,8 @@ export function urnOf(owner: string, kind: NodeKind): string {
     const type = `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
     return `urn:pulumi:${stackName}::${project}::${parents === "" ? "" : `${parents}$`}${type}::${name}`;
 }
+
+/** Identifies a resource within a run. A worker and a controller may have the same name. */
+export function nodeKey(kind: NodeKind, owner: unknown): string {
+    return `${kind} ${String(owner)}`;
+}

@@ -23,7 +23,7 @@ const RETRY_INTERVAL = 1000;
 /** Reads the outputs of a node whose pipeline has completed, and records its resource in the cluster. */
 export async function finishOperation(operation: HostOperation, run: Run): Promise<FoundOutputs> {
     const found = await foundReady(operation, run);
-    await recordResource(operation, found.memberId, run.program.lifecycleOf(operation.inputs.owner));
+    await recordResource(operation, found.memberId, run.program.lifecycleOf(operation.inputs));
     return found;
 }
 

@@ -1,6 +1,8 @@
 /** Compares the manifest that the last `up` stored with the current one, because Pulumi does not preview deletes with the provider. */
 import { normalAddress } from "../model/addresses";
 import { type DeclaredGroup, ownersOf } from "../model/manifest";
+import { nodeKey } from "../model/owner";
+import { nodesOf, Roster } from "../model/roster";
 
 export interface Departure {
     readonly owner: string;
@@ -16,20 +18,22 @@ export interface GroupChange {
 
 /** A host that is now listed under another name does not depart: an alias renames it, or the run is refused. */
 export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
-    const byPrefix = new Map(current.map((group) => [group.prefix, group]));
-    const byHost = new Map(current.flatMap((group) => addressesIn(group).map((host) => [host, group] as const)));
-    const owners = new Set(current.flatMap(ownersOf));
+    const byKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
+    const roster = new Roster(
+        current.flatMap((group) => nodesOf(group.kind, group).map((node) => ({ ...node, group }))),
+    );
     const storedPrefixes = new Set(stored.map(({ prefix }) => prefix));
     const newKinds = new Set(current.filter(({ prefix }) => !storedPrefixes.has(prefix)).map(({ kind }) => kind));
     return stored.map((before) => {
-        const renamed = addressesIn(before).map((host) => byHost.get(host));
-        const now = byPrefix.get(before.prefix) ?? renamed.find((group) => group?.kind === before.kind);
+        const placed = nodesOf(before.kind, before).map((node) => ({ ...node, ...roster.place(before.kind, node) }));
+        const renamed = placed.flatMap(({ listedBy }) => listedBy).find(({ kind }) => kind === before.kind);
+        const now = byKey.get(nodeKey(before.kind, before.prefix)) ?? renamed?.group;
         // Without addresses, a renamed group cannot be told from one that was dropped for another.
-        const mayBeRenamed = !byPrefix.has(before.prefix) && newKinds.has(before.kind);
-        const departures = before.hosts
-            .map(({ key, host }) => ({ owner: before.prefix + key, host }))
-            .filter(({ owner }) => !owners.has(owner))
-            .filter(({ host }) => (host === undefined ? !mayBeRenamed : !byHost.has(normalAddress(host))));
+        const mayBeRenamed = now === undefined && newKinds.has(before.kind);
+        const departures = placed
+            .filter(({ resource, listedBy }) => resource === undefined && listedBy.length === 0)
+            .filter(({ host }) => host !== undefined || !mayBeRenamed)
+            .map(({ owner, host }) => ({ owner, host }));
         return { before, now, departures };
     });
 }

@@ -129,10 +129,10 @@ export function describeAdd({ steps, undo }: AddOnHost, nodeName: string): strin
 /** Checks the first node of a control plane with `bootstrap`. Returns false if the node needs an existing cluster instead. */
 export async function checkBootstrap({ run, report }: LiveCheck, given: NodeInputs): Promise<boolean> {
     const inputs = withoutWaiting(given);
-    const { owner, host } = inputs;
+    const { host } = inputs;
     const found = await survey(openTarget({ inputs, state: {} }), inputs);
     const plan = planBootstrap(found, inputs);
-    const ticket = run.program.ticketOf(owner);
+    const ticket = run.program.ticketOf(inputs);
     const hasTicket =
         ticket === undefined ||
         holdsUnknown(ticket) ||

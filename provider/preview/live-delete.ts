@@ -45,10 +45,9 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
             report.notChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
             return;
         }
-        const declared = run.program.componentOf(other.owner);
+        const declared = run.program.componentOf(other);
         const component = declared !== undefined && node.owner.startsWith(declared.prefix) ? declared : undefined;
-        const listed = [...run.program.hosts(), ...(declared?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
-        if (shareAddress([node.host], listed)) {
+        if (["kept", "moved"].includes(run.program.roster().place(deleted.kind, node).fate)) {
             report.notChecked(subject, "the program still lists its host");
             return;
         }

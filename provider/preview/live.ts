@@ -7,6 +7,7 @@ import { withLogins } from "../inputs/controllers";
 import { shareAddress } from "../model/addresses";
 import { type Bag, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
 import { checkBootstrap, checkCreate, checkHost, JOIN } from "./live-create";
@@ -38,7 +39,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
 /** `old`: the node that it succeeds. */
 async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?: NodeOutputs): Promise<void> {
     const { run, steps, report } = check;
-    const component = run.program.lifecycleOf(String(given["owner"])).component;
+    const component = run.program.lifecycleOf(namedBy(given)).component;
     const isFounder = old === undefined && !steps.bootstraps.has(component) && mayBootstrap(run, given);
     if (isFounder) steps.bootstraps.set(component, true);
     const isAssumed = knownControllers(given).length === 0;
@@ -58,7 +59,7 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?:
 
 function mayBootstrap({ program, controllers }: Run, given: Bag): boolean {
     const listed = knownControllers(given).map(({ host }) => host);
-    return program.bootstraps(String(given["owner"])) && controllers.clusterOf(listed) === undefined;
+    return program.bootstraps(namedBy(given)) && controllers.clusterOf(listed) === undefined;
 }
 
 /** The host still runs the node that an earlier step removes, so only its preflight can be checked. */
@@ -85,12 +86,12 @@ async function previewReplace(
 ): Promise<void> {
     const { run, steps } = check;
     const { clusterId } = old;
-    const owner = String(given["owner"]);
     rememberCluster(check, old);
     // A controller's successor stays in its cluster, even if the program lists only new hosts.
     if (kind === "controller") run.controllers.remember(withLogins({ ...given, clusterId }));
     if (!deletesFirst) await previewCreate(check, kind, given, old);
-    const isRetained = (run.program.lifecycleOf(owner).retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
+    const isRetained =
+        (run.program.lifecycleOf(namedBy(given)).retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
     const isRemoved = steps
         .before(clusterId)
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
@@ -100,7 +101,7 @@ async function previewReplace(
         const isTentative = missingInputs(given) !== undefined;
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
         await attempt(check, { subject: removalOf(old.host), given: {}, inputs }, () =>
-            checkRemoval(check, { ...removal, component: run.program.componentOf(owner) }),
+            checkRemoval(check, { ...removal, component: run.program.componentOf(namedBy(given)) }),
         );
         steps.add({ clusterId, removes: old, runsLast: !deletesFirst });
     }

@@ -5,6 +5,7 @@ import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
 import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/manifest";
 import { partsOf } from "../model/owner";
+import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { resourceName } from "../state/outputs";
 import { compareGroups, formerOwners, type GroupChange, separateControllers } from "./departures";
@@ -33,7 +34,7 @@ export class ListReview {
     checked(olds: Bag, inputs: Bag): PlannedChange[] {
         const { program } = this.run;
         const host = normalAddress(textOf(inputs["host"]));
-        this.members.set(program.componentOf(textOf(inputs["owner"]))?.prefix, inputs);
+        this.members.set(program.componentOf(namedBy(inputs))?.prefix, inputs);
         if (!("owner" in olds)) this.created.set(host, inputs);
         const hosts = "owner" in olds && STORED_MANIFEST in inputs ? this.compare(olds, inputs) : [];
         for (const one of [host, ...hosts]) this.warnOfRename(one);
@@ -42,7 +43,7 @@ export class ListReview {
             const seenBy = now?.isComponent === true && now.hosts.length > 0 ? this.members.get(now.prefix) : inputs;
             if (seenBy === undefined) return [];
             this.pending.delete(change);
-            requireMinimum(change, program.componentOf(textOf(seenBy["owner"]))?.minControllers);
+            requireMinimum(change, program.componentOf(namedBy(seenBy))?.minControllers);
             return departures.map((one) => ({ action: "delete", kind: before.kind, ...one, seenBy }) as const);
         });
     }
@@ -63,7 +64,7 @@ export class ListReview {
         const text = olds[STORED_MANIFEST];
         if (text === inputs[STORED_MANIFEST] || (text !== undefined && this.compared.has(text))) return [];
         this.compared.add(text);
-        const current = this.run.declarations.groups();
+        const current = this.run.program.groups();
         const stored = text === undefined ? this.withoutManifest(olds, current) : parseManifest(text);
         for (const change of compareGroups(stored, current)) {
             if (!this.isNew(JSON.stringify(change.before))) continue;
@@ -80,7 +81,7 @@ export class ListReview {
     private withoutManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
         for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
             this.once(pool, `warning: the pool has no hosts: any worker that it still has is ${removalOf("worker")}`);
-        const prefix = this.run.program.componentOf(textOf(olds["owner"]))?.prefix;
+        const prefix = this.run.program.componentOf(namedBy(olds))?.prefix;
         const own = current.find((group) => group.prefix === prefix && group.isWholeCluster === true);
         if (own === undefined || own.hosts.some(({ host }) => host === undefined)) return [];
         return [

@@ -3,8 +3,9 @@ import { isDeepStrictEqual } from "node:util";
 import { InputError } from "../basics/errors";
 import { type Log, prefixedLog } from "../basics/log";
 import { normalAddress } from "../model/addresses";
-import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
+import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
+import { keyOf, namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
@@ -28,9 +29,8 @@ export function reviewOf(run: Run): Review {
 
 class Review {
     private readonly lists: ListReview;
-    /** The `intent` of each checked resource, by owner. A refresh checks none, and its diffs are not reviewed. */
-    private readonly intents = new Map<unknown, Bag>();
-    /** By owner: nodes that the engine deletes ahead of their machines, before it checks their new inputs. */
+    private readonly reviewed = new Set<string>();
+    /** By resource: nodes that the engine deletes ahead of their machines, before it checks their new inputs. */
     private readonly cascaded = new Map<unknown, { readonly old: NodeOutputs; readonly result: DiffResult }>();
     /** By cluster: the owners of the controllers that are replaced delete-first. */
     private readonly deletedFirst = new Map<string | undefined, Set<string>>();
@@ -40,16 +40,15 @@ class Review {
     }
 
     /** `olds`: the stored inputs. */
-    async checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): Promise<void> {
-        const { owner } = inputs;
+    async checked(kind: NodeKind, olds: Bag, inputs: Bag): Promise<void> {
+        const key = keyOf(namedBy(inputs));
         // The engine checks a replacement twice.
-        if (this.intents.has(owner)) return;
-        const intent = bagOf(given["intent"]);
-        this.intents.set(owner, intent);
+        if (this.reviewed.has(key)) return;
+        this.reviewed.add(key);
         for (const change of this.lists.checked(olds, inputs)) await this.planned(change, inputs);
-        const cascade = this.cascaded.get(owner);
+        const cascade = this.cascaded.get(key);
         // In an update, that node has been deleted by now.
-        if (cascade !== undefined && intent["phase"] === "preview") {
+        if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
             const { old, result } = cascade;
             await this.replaced(kind, old, inputs, result, CASCADE);
         } else if (cascade === undefined && !("owner" in olds)) {
@@ -59,7 +58,7 @@ class Review {
 
     /** Adds the effect to the line that `diff` logs, except at the end of a refresh, which changes nothing. */
     explainer(olds: Bag, news: Bag): Explain | undefined {
-        const isCascade = !this.intents.has(news["owner"]);
+        const isCascade = this.intentOf(news) === undefined;
         if (isLater(olds) || (isCascade && !holdsUnknown(news))) return undefined;
         const old = olds as unknown as NodeOutputs;
         return (line, result) => {
@@ -75,23 +74,28 @@ class Review {
     async diffed(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
         const old = olds as unknown as NodeOutputs;
         if (!result.changes || isLater(olds)) return;
-        if (!this.intents.has(news["owner"])) {
-            if (result.replaces.length > 0 && holdsUnknown(news)) this.cascaded.set(old.owner, { old, result });
+        if (this.intentOf(news) === undefined) {
+            if (result.replaces.length > 0 && holdsUnknown(news)) this.cascaded.set(keyOf(old), { old, result });
         } else if (result.replaces.length > 0) await this.replaced(kind, old, news, result, this.orderOf(news, result));
         else await this.updated(kind, old, news);
     }
 
     /** True in an update, if the engine's next step for this resource is to delete its node. */
     isAboutToDelete(news: Bag, result: DiffResult): boolean {
-        const isUpdate = this.intents.get(news["owner"])?.["phase"] === "update";
+        const isUpdate = this.intentOf(news)?.["phase"] === "update";
         return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
+    }
+
+    /** Undefined in a refresh, which checks no resource. Its diffs are not reviewed. */
+    private intentOf(inputs: Bag): Bag | undefined {
+        return this.run.program.intentOf(namedBy(inputs));
     }
 
     private async updated(kind: NodeKind, old: NodeOutputs, news: Bag): Promise<void> {
         const changed = changedInputs({ ...old }, news);
-        const { declarations } = this.run;
+        const { program } = this.run;
         const refusal = changed.includes("cluster")
-            ? refuseMove(old, news, listedIn(news), () => declarations.nodes())
+            ? refuseMove(old, news, listedIn(news), () => program.nodes())
             : undefined;
         if (refusal !== undefined) throw refusal;
         const ignored = ignoredVersion(old, news);
@@ -121,14 +125,14 @@ class Review {
     }
 
     private orderOf(news: Bag, { replaces, deleteBeforeReplace }: DiffResult): Order {
-        const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intents.get(news["owner"]) ?? {};
+        const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intentOf(news) ?? {};
         return { deletesFirst: option === true, isCertain: replaces.some((input) => !holdsUnknown(news[input])) };
     }
 
     private deleteFirstOf(old: NodeOutputs, news: Bag, { replaces }: DiffResult): DeleteFirst {
         const owners = this.deletedFirst.get(old.clusterId) ?? new Set();
         if (old.role !== "worker") this.deletedFirst.set(old.clusterId, owners.add(old.owner));
-        const component = this.run.program.componentOf(textOf(news["owner"]));
+        const component = this.run.program.componentOf(namedBy(news));
         const limit = component?.minControllers ?? bagOf(news["cluster"])["minControllers"];
         return {
             ...{ old, news, replaces, voters: this.votersAround(old, news), replacedSoFar: owners.size },
@@ -139,10 +143,10 @@ class Review {
 
     /** All controllers that the state lists, and those of the program that may belong to the same cluster. */
     private votersAround(old: NodeOutputs, news: Bag): number | undefined {
-        if (old.role === "worker" || !this.intents.has(news["owner"])) return undefined;
+        if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
         const stored = listedIn({ ...old });
-        const prefix = this.run.program.componentOf(textOf(news["owner"]))?.prefix;
-        const groups = this.run.declarations.groups().filter(({ kind }) => kind === "controller");
+        const prefix = this.run.program.componentOf(namedBy(news))?.prefix;
+        const groups = this.run.program.groups().filter(({ kind }) => kind === "controller");
         const own = groups.find((group) => group.prefix === prefix);
         const linked = groups.filter((group) => group === own || group.isWholeCluster !== true);
         const declared = linked.reduce((sum, { hosts }) => sum + hosts.length, 0);
@@ -155,7 +159,7 @@ class Review {
 
     /** `seenBy`: the inputs of the node whose `check` or `diff` revealed the change. */
     private async planned(change: PlannedChange, seenBy: Bag): Promise<void> {
-        if (this.intents.get(seenBy["owner"])?.["phase"] !== "preview" || !isLive()) return;
+        if (this.intentOf(seenBy)?.["phase"] !== "preview" || !isLive()) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
 }

@@ -3,6 +3,7 @@ import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../mod
 import { normalAddress, shareAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE } from "../model/intent";
 import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
+import { nodeKey } from "../model/owner";
 import { controllersIn } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
 
@@ -19,13 +20,13 @@ export class Permissions {
     /** Keeps what checked inputs say; a resource is known by its owner. */
     remember(kind: NodeKind, inputs: Bag): void {
         const { owner } = inputs;
-        if (typeof owner === "string") this.said.set(keyOf(kind, owner), inputs);
+        if (typeof owner === "string") this.said.set(nodeKey(kind, owner), inputs);
         if (kind === "controller") loginsIn(inputs).forEach((login, host) => this.logins.set(host, login));
     }
 
     /** The inputs of a removal: those in state, and what the program of this process says of the same resource. */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
-        const now = this.said.get(keyOf(kind, inputs.owner));
+        const now = this.said.get(nodeKey(kind, inputs.owner));
         const controllers = inputs.cluster.controllers.map((controller) =>
             withLogin(controller, this.logins.get(controller.host)),
         );
@@ -94,8 +95,4 @@ export function withLogin<T extends ControllerAddress>(before: T, login: Connect
     const { hostKey: _, ...connection } = login;
     const { hostKey } = before.connection;
     return { ...before, connection: { ...connection, ...defined({ hostKey }) } };
-}
-
-function keyOf(kind: NodeKind, owner: string): string {
-    return `${kind} ${owner}`;
 }

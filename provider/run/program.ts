@@ -1,9 +1,21 @@
 import { shareAddress } from "../model/addresses";
-import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
-import { kindOf, type NodeInputs } from "../model/inputs";
-import { keyIn, type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
-import { inputsOf, type NodeOutputs } from "../state/outputs";
+import { type Bag, bagOf, holdsUnknown, isBag, isMissing } from "../model/bag";
 import type { Ticket } from "../model/bootstrap";
+import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import { type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
+import {
+    type DeclaredGroup,
+    type DeclaredNode,
+    type Failure,
+    ownersOf,
+    parseLinks,
+    parseManifest,
+} from "../model/manifest";
+import { nodeKey } from "../model/owner";
+import { Roster } from "../model/roster";
+import type { NodeOutputs } from "../state/outputs";
+import { formerComponent } from "./former-component";
+import { Replacements } from "./replacements";
 
 /** A component as the current program declares it. */
 export interface Component {
@@ -16,119 +28,220 @@ export interface Component {
     readonly minControllers: number | undefined;
 }
 
-/** A node that the engine deletes after creating its successor, or has deleted already. */
-export interface Replacement {
-    readonly old: NodeOutputs;
-    /** Of the successor. */
-    readonly owner: string;
-    readonly host: string;
-    readonly deletesFirst: boolean;
+/** A node whose delete is the first half of its own replacement. */
+export interface DeletedFirst {
+    /** Absent if the engine deletes the node ahead of its machine, before it shows the new inputs. */
+    readonly successor: Bag | undefined;
 }
 
-interface Resource {
-    readonly host: unknown;
-    readonly lifecycle: Lifecycle;
+/** A resource, by its inputs or its outputs. */
+export type Named = Pick<NodeInputs, "role" | "owner">;
+
+export function keyOf({ role, owner }: Named): string {
+    return nodeKey(kindOf(role), owner);
+}
+
+export function namedBy({ role, owner }: Bag): Named {
+    return { role: kindOf(role), owner: String(owner) };
+}
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+interface Entry extends Mutable<DeclaredNode> {
+    /** False while only a `check` without an intent names it, which does not come from a running program. */
+    isDeclared: boolean;
+    /** Absent until the engine has checked the resource. */
+    checked?: Checked;
+    /** The token of the node that this resource had in the state when the run began. */
+    storedToken?: string;
+    hasBegunCreate?: true;
+    isReplacedWith?: true | undefined;
+}
+
+interface Checked {
+    /** With defaults. */
+    readonly inputs: Bag;
+    readonly intent: Bag;
     /** From the stored inputs, which follow a change of resource options even without an update. */
     readonly storedLifecycle: Lifecycle | undefined;
     readonly hasDefaultLimit: boolean;
-    readonly ticket: Ticket | undefined;
-    readonly bootstraps: boolean;
 }
 
 /**
- * What the current program asks for, as far as the engine has shown it. The engine calls `check` only for targeted resources of an `up`
- * or a preview, never in `destroy` or `refresh`, with or without `--run-program`. A missing call therefore proves nothing.
+ * What the current program asks for, and how far this run has brought each node. The engine calls `check` only for the targeted resources
+ * of an `up` or a preview whose dependencies have not failed, and never in `destroy` or `refresh`. A missing call therefore proves nothing.
  */
 export class Program {
-    private readonly resources = new Map<string, Resource>();
-    private readonly components = new Map<string, Component & { readonly encoded: string }>();
-    /** Cluster IDs by component. */
-    private readonly controlPlanes = new Map<string, unknown>();
-    /** By the token of the old node. */
-    private readonly replacements = new Map<string, Replacement & { isConfirmed: boolean }>();
+    readonly replacements = new Replacements();
+    /** The node operations of this run that have failed. */
+    readonly failures: Failure[] = [];
+    private readonly entries = new Map<string, Entry>();
+    private readonly byFormerOwner = new Map<string, Entry>();
+    private readonly groupsByKey = new Map<string, DeclaredGroup>();
+    private readonly components = new Map<string, Component & { readonly encoded: string; clusterId?: unknown }>();
+    private readonly manifests = new Set<unknown>();
+    /** Tokens of nodes that the engine replaces because something that they depend on is deleted first. */
+    private readonly cascaded = new Set<unknown>();
+    private index: Roster | undefined;
 
     /** `given`: as the program wrote them. `inputs`: checked, with defaults. */
-    checked(olds: Bag, given: Bag, inputs: Bag): void {
-        const { owner, host, cluster } = inputs;
+    checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): void {
+        const { owner, host, cluster, lifecycle } = inputs;
         if (typeof owner !== "string") return;
-        const lifecycle = lifecycleIn(inputs["lifecycle"]);
+        const intent = bagOf(given["intent"]);
+        this.declare(intent);
+        const entry = this.entryFor(kind, owner, isBag(given["intent"]));
         const storedLifecycle = "owner" in olds ? lifecycleIn(olds["lifecycle"]) : undefined;
         const hasDefaultLimit = isMissing(bagOf(given["cluster"])["maxControllers"]);
-        const { id, urn } = bagOf(bagOf(given["intent"])["ticket"]);
-        const ticket = typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
-        this.resources.set(owner, {
-            host,
-            ticket,
-            bootstraps: urn !== undefined,
-            lifecycle,
-            storedLifecycle,
-            hasDefaultLimit,
-        });
-        // The engine checks a second time once it has accepted a replacement, which `protect` prevents.
-        for (const one of this.replacements.values()) one.isConfirmed ||= one.owner === owner;
-        if (lifecycle.component !== undefined) this.declare(lifecycle.component, bagOf(given["intent"]), cluster);
+        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit };
+        entry.component = lifecycleIn(lifecycle).component;
+        if (entry.progress === "declared") entry.progress = "pending";
+        if (typeof host === "string" && !holdsUnknown(host)) entry.host = host;
+        this.noteFormerOwner(entry, olds["owner"]);
+        this.replacements.confirm({ role: kind, owner });
+        if (entry.component !== undefined) this.declareComponent(kind, entry.component, intent, cluster);
     }
 
-    private declare(prefix: string, intent: Bag, cluster: unknown): void {
+    /** Reads the manifest that a node carries. */
+    declare({ manifest, links }: Bag): void {
+        if (this.manifests.has(manifest)) return;
+        this.manifests.add(manifest);
+        const linksOfGroups = parseLinks(links);
+        for (const [at, group] of parseManifest(manifest).entries()) {
+            const { kind, prefix, hosts, isComponent } = group;
+            this.groupsByKey.set(nodeKey(kind, prefix), group);
+            for (const { key, host, isReplacedWith } of hosts) {
+                const entry = Object.assign(this.entryFor(kind, prefix + key), {
+                    isReplacedWith,
+                    links: linksOfGroups[at],
+                });
+                entry.host ??= host;
+                entry.component ??= isComponent && prefix;
+            }
+        }
+    }
+
+    private declareComponent(kind: NodeKind, prefix: string, intent: Bag, cluster: unknown): void {
         const { hosts: encoded, settings, joinsFirst, minControllers } = intent;
         if (typeof encoded !== "string" || holdsUnknown(encoded)) return;
         const known = this.components.get(prefix);
+        const hosts = known?.encoded === encoded ? known.hosts : (JSON.parse(encoded) as ListedHost[]);
         this.components.set(prefix, {
-            ...{ prefix, encoded, joinsFirst: joinsFirst === true },
+            ...{ prefix, encoded, hosts, joinsFirst: joinsFirst === true, clusterId: known?.clusterId },
             minControllers: typeof minControllers === "number" ? minControllers : undefined,
-            hosts: known?.encoded === encoded ? known.hosts : (JSON.parse(encoded) as ListedHost[]),
             settings: { ...bagOf(settings), cluster },
         });
+        for (const { key, host } of hosts === known?.hosts ? [] : hosts)
+            Object.assign(this.entryFor(kind, prefix + key), { component: prefix }).host ??= host;
     }
 
-    diffed(olds: Bag, news: Bag, result: { replaces: readonly string[]; deleteBeforeReplace: boolean }): void {
-        const { owner, host } = news;
-        if (typeof owner !== "string" || typeof host !== "string" || holdsUnknown(host)) return;
-        const resource = this.resources.get(owner);
-        if (resource === undefined) return;
-        const { component } = resource.lifecycle;
-        if (component !== undefined && news["role"] !== "worker") this.controlPlanes.set(component, olds["clusterId"]);
-        if (result.replaces.length === 0) return;
-        // The engine itself enforces `protect` on a replacement.
-        const { protect: _, ...stored } = resource.storedLifecycle ?? lifecycleIn(olds["lifecycle"]);
-        const lifecycle = { ...stored, ...(resource.lifecycle.retainOnDelete && { retainOnDelete: true }) };
-        const old = { ...olds, lifecycle } as unknown as NodeOutputs;
-        const deletesFirst = result.deleteBeforeReplace;
-        this.replacements.set(old.token, { old, owner, host, deletesFirst, isConfirmed: false });
+    diffed(
+        kind: NodeKind,
+        olds: Bag,
+        news: Bag,
+        result: { replaces: readonly string[]; deleteBeforeReplace: boolean },
+    ): void {
+        const isReplaced = result.replaces.length > 0;
+        const entry = this.entries.get(nodeKey(kind, news["owner"]));
+        const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
+        // A refresh also calls `diff` without `check`, but never with unknown values.
+        if (entry?.checked === undefined) return void (isReplaced && holdsUnknown(news) && this.cascaded.add(token));
+        const { host } = news;
+        if (typeof host === "string" && !holdsUnknown(host)) {
+            const component = this.components.get(entry.component ?? "");
+            if (component !== undefined && kind === "controller") component.clusterId = clusterId;
+            const [old, deletesFirst] = [asReplaced(olds, entry.checked), result.deleteBeforeReplace];
+            if (isReplaced) this.replacements.planned({ old, owner: entry.owner, host, deletesFirst });
+        }
+        // A later diff is the refresh of a predecessor that awaits its delete.
+        if (entry.storedToken !== undefined) return;
+        this.noteFormerOwner(entry, olds["owner"]);
+        Object.assign(entry, { storedToken: token, clusterId }, !isReplaced && { machineId });
+        entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
-    /** Replacements of nodes of the same kind in that cluster, for a resource that is being created. */
-    replacementsBeside({ owner, role }: NodeInputs, clusterId: string): Replacement[] {
-        return [...this.replacements.values()]
-            .filter(({ old }) => old.clusterId === clusterId && kindOf(old.role) === kindOf(role))
-            .filter((one) => one.isConfirmed || one.owner === owner);
+    creating(node: Named): void {
+        Object.assign(this.own(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
     }
 
-    /** The replacements that the engine has accepted so far. */
-    confirmedReplacements(): Replacement[] {
-        return [...this.replacements.values()].filter(({ isConfirmed }) => isConfirmed);
+    /** A create has probed its host. The machine ID identifies a host that two resources name differently. */
+    reached(node: Named, machineId: string): void {
+        if (machineId !== "") Object.assign(this.own(node) ?? {}, { machineId });
+    }
+
+    /** A create or an update has succeeded. */
+    applied(outs: NodeOutputs): void {
+        const { status, clusterId, machineId } = outs;
+        if (status !== "joining") Object.assign(this.own(outs) ?? {}, { clusterId, machineId, progress: "joined" });
+    }
+
+    failed(node: Named, clusterId: string | undefined): void {
+        this.failures.push({ owner: node.owner, clusterId, links: this.own(node)?.links });
+    }
+
+    nodes(): DeclaredNode[] {
+        return [...this.entries.values()].filter(({ isDeclared }) => isDeclared);
+    }
+
+    roster(): Roster {
+        return (this.index ??= new Roster(this.nodes()));
+    }
+
+    groups(): DeclaredGroup[] {
+        return [...this.groupsByKey.values()];
+    }
+
+    /** The inputs of the resources that the engine has checked so far. */
+    checkedInputs(): Bag[] {
+        return [...this.entries.values()].flatMap(({ checked }) => (checked === undefined ? [] : [checked.inputs]));
     }
 
     /** Hosts that the program is known to keep. */
     hosts(): string[] {
-        return [...this.resources.values()].flatMap(({ host }) => (typeof host === "string" ? [host] : []));
+        return this.checkedInputs().flatMap(({ host }) => (typeof host === "string" ? [host] : []));
     }
 
-    lifecycleOf(owner: string): Lifecycle {
-        return this.resources.get(owner)?.lifecycle ?? {};
+    /** The resource of the current program that this stored node belongs to, or belonged to before it was replaced. */
+    resourceOf(node: Named): DeclaredNode | undefined {
+        return this.declared(node);
     }
 
-    ticketOf(owner: string): Ticket | undefined {
-        return this.resources.get(owner)?.ticket;
+    /** Undefined until the engine has checked the resource. */
+    intentOf(node: Named): Bag | undefined {
+        return this.own(node)?.checked?.intent;
+    }
+
+    lifecycleOf(node: Named): Lifecycle {
+        return lifecycleIn(this.own(node)?.checked?.inputs["lifecycle"]);
+    }
+
+    ticketOf(node: Named): Ticket | undefined {
+        const { id, urn } = bagOf(this.intentOf(node)?.["ticket"]);
+        return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
     }
 
     /** True if the node's component has `bootstrap: true`, also while the ticket is not known yet. */
-    bootstraps(owner: string): boolean {
-        return this.resources.get(owner)?.bootstraps === true;
+    bootstraps(node: Named): boolean {
+        return bagOf(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
     }
 
-    componentOf(owner: string): Component | undefined {
-        return this.components.get(this.lifecycleOf(owner).component ?? "");
+    componentOf(node: Named): Component | undefined {
+        return this.components.get(this.lifecycleOf(node).component ?? "");
+    }
+
+    /** The component whose host list no longer has this stored node. */
+    droppedBy(node: NodeOutputs): Component | undefined {
+        if (this.own(node)?.isDeclared === true) return undefined;
+        return formerComponent(node, [...this.components.values()], () => shareAddress([node.host], this.hosts()));
+    }
+
+    /** The engine deletes a replaced node either before it starts the successor's create, or at the end of this or a later run. */
+    deletedFirst(node: Named & Pick<NodeOutputs, "token">): DeletedFirst | undefined {
+        if (this.cascaded.has(node.token)) return { successor: undefined };
+        const entry = this.declared(node);
+        if (entry === undefined || entry.hasBegunCreate === true) return undefined;
+        if (entry.checked === undefined && entry.isReplacedWith !== true) return undefined;
+        return (entry.storedToken ?? node.token) === node.token ? { successor: entry.checked?.inputs } : undefined;
     }
 
     /**
@@ -136,50 +249,58 @@ export class Program {
      * the run is targeted and only checked children count. Otherwise a targeted run looks like a full one.
      */
     hostsInRun({ prefix, hosts }: Component): string[] {
-        const checked = hosts.filter(({ key }) => this.resources.has(prefix + key));
+        const checked = hosts.filter(({ key }) => this.isChecked("controller", prefix + key));
         return (checked[0] === hosts[0] ? hosts : checked).flatMap(({ host }) => host ?? []);
     }
 
-    /** The component whose host list no longer has this stored node. */
-    droppedBy(node: NodeOutputs): Component | undefined {
-        const all = [...this.components.values()];
-        const [parent, ...others] = all.filter(({ prefix }) => this.isChild(node, prefix));
-        if (parent === undefined) return all.find((component) => this.isFormerChild(node, component));
-        if (others.length > 0 || this.isAmbiguous(node, parent)) return undefined;
-        return parent.hosts.some(({ key }) => parent.prefix + key === node.owner) ? undefined : parent;
-    }
-
-    /** An alias renames only the children that stay. A controller that was dropped meanwhile still lists them as its siblings. */
-    private isFormerChild(node: NodeOutputs, { prefix, hosts }: Component): boolean {
-        const listed = hosts.flatMap(({ host }) => host ?? []);
-        const siblings = inputsOf(node).cluster.controllers.map(({ host }) => host);
-        const isSameCluster = node.role !== "worker" && this.controlPlanes.get(prefix) === node.clusterId;
-        const wasListed = node.lifecycle?.component !== undefined && shareAddress(siblings, [node.host]);
-        return isSameCluster && wasListed && shareAddress(siblings, listed) && !shareAddress([node.host], this.hosts());
-    }
-
-    /** Without a recorded component, `worker-gpu-a` fits the pools `worker` and `worker-gpu`, unless its key is its address. */
-    private isAmbiguous({ role, owner, host, lifecycle }: NodeOutputs, { prefix }: Component): boolean {
-        if (role !== "worker" || lifecycle?.component !== undefined || owner === prefix + host) return false;
-        return [...this.components.keys()].some((other) => other !== prefix && owner.startsWith(other));
-    }
-
-    /** In state without a recorded component, the cluster settles an ambiguous name: it has one control plane. */
-    private isChild(node: NodeOutputs, prefix: string): boolean {
-        if (keyIn(prefix, node) !== undefined) return true;
-        if (node.role === "worker" || node.lifecycle?.component !== undefined) return false;
-        return node.owner.startsWith(prefix) && this.controlPlanes.get(prefix) === node.clusterId;
+    /** True if the engine has checked every node of this node's component. */
+    isLastOfComponent(node: Named): boolean {
+        const group = this.groupsByKey.get(nodeKey(kindOf(node.role), this.declared(node)?.component));
+        return group !== undefined && ownersOf(group).every((owner) => this.isChecked(group.kind, owner));
     }
 
     /** The default `cluster.maxControllers` limits the final size: during a replacement the new controllers come on top of it. */
     withRoomToReplace(inputs: NodeInputs): NodeInputs {
-        const { owner, host, cluster } = inputs;
-        if (this.resources.get(owner)?.hasDefaultLimit !== true) return inputs;
+        if (this.own(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
+        const { cluster } = inputs;
         const limit = cluster.maxControllers;
-        const isSuccessor = [...this.replacements.values()].some(
-            (one) => one.owner === owner && shareAddress([one.host], [host]),
-        );
-        const room = this.componentOf(owner)?.hosts.length ?? (isSuccessor ? limit : 0);
+        const room = this.componentOf(inputs)?.hosts.length ?? (this.replacements.isSuccessor(inputs) ? limit : 0);
         return room > limit ? inputs : { ...inputs, cluster: { ...cluster, maxControllers: limit + room } };
     }
+
+    private isChecked(role: NodeKind, owner: string): boolean {
+        return this.own({ role, owner })?.checked !== undefined;
+    }
+
+    private own(node: Named): Entry | undefined {
+        return this.entries.get(keyOf(node));
+    }
+
+    /** Follows an alias. */
+    private declared(node: Named): Entry | undefined {
+        const entry = this.byFormerOwner.get(keyOf(node)) ?? this.own(node);
+        return entry?.isDeclared === true ? entry : undefined;
+    }
+
+    private noteFormerOwner(entry: Entry, owner: unknown): void {
+        if (typeof owner !== "string" || owner === entry.owner) return;
+        entry.formerOwner = owner;
+        this.byFormerOwner.set(nodeKey(entry.kind, owner), entry);
+        this.index = undefined;
+    }
+
+    private entryFor(kind: NodeKind, owner: string, isDeclared = true): Entry {
+        const entry = this.own({ role: kind, owner }) ?? { kind, owner, progress: "declared", isDeclared };
+        entry.isDeclared ||= isDeclared;
+        this.entries.set(nodeKey(kind, owner), entry);
+        this.index = undefined;
+        return entry;
+    }
+}
+
+/** The stored node with the options that govern its delete. The engine itself enforces `protect` on a replacement. */
+function asReplaced(olds: Bag, { inputs, storedLifecycle }: Checked): NodeOutputs {
+    const { protect: _, ...stored } = storedLifecycle ?? lifecycleIn(olds["lifecycle"]);
+    const { retainOnDelete } = lifecycleIn(inputs["lifecycle"]);
+    return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } } as unknown as NodeOutputs;
 }

@@ -3,6 +3,7 @@ import { RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
 import type { NodeInputs } from "../model/inputs";
+import { keyOf, type Named } from "./program";
 
 /** A resource whose node is being replaced, with its new inputs. */
 export interface Replaced extends Pick<NodeInputs, "owner" | "host" | "role" | "pool"> {
@@ -30,9 +31,9 @@ export interface TurnTiming {
  */
 export class ReplacementTurns {
     private readonly queues = new Queues();
-    /** By owner. */
+    /** By resource. */
     private readonly checks = new Map<string, Promise<Turn>>();
-    /** By owner: receives the create that ends a turn. */
+    /** By resource: receives the create that ends a turn. */
     private readonly awaited = new Map<string, (create: Promise<unknown>) => void>();
     private readonly removed = new Set<string>();
     /** By group: joins that an earlier run left unfinished. */
@@ -43,9 +44,9 @@ export class ReplacementTurns {
 
     constructor(private readonly timing: TurnTiming = { quiet: 1000, start: 30_000 }) {}
 
-    checkOnce(owner: string, check: () => Promise<Turn>): Promise<Turn> {
-        const result = this.checks.get(owner) ?? this.watching(check);
-        this.checks.set(owner, result);
+    checkOnce(node: Named, check: () => Promise<Turn>): Promise<Turn> {
+        const result = this.checks.get(keyOf(node)) ?? this.watching(check);
+        this.checks.set(keyOf(node), result);
         return result;
     }
 
@@ -59,7 +60,7 @@ export class ReplacementTurns {
         return new Promise((removed, failed: (error: unknown) => void) => {
             const replace = async (): Promise<void> => {
                 await this.watching(removal);
-                this.removed.add(turn.owner);
+                this.removed.add(keyOf(turn));
                 const successor = this.successorOf(turn);
                 removed();
                 await this.outcomeOf(turn, successor);
@@ -69,14 +70,14 @@ export class ReplacementTurns {
     }
 
     /** True if this run has removed the resource's previous node. */
-    hasRemoved(owner: string): boolean {
-        return this.removed.has(owner);
+    hasRemoved(node: Named): boolean {
+        return this.removed.has(keyOf(node));
     }
 
     /** Runs a create, or the update of a node that has not joined. */
     join<T>(node: Replaced, action: () => Promise<T>): Promise<T> {
-        const awaited = this.awaited.get(node.owner);
-        this.awaited.delete(node.owner);
+        const awaited = this.awaited.get(keyOf(node));
+        this.awaited.delete(keyOf(node));
         const outcome = action();
         awaited?.(outcome);
         if (awaited === undefined && node.clusterId !== undefined) {
@@ -123,11 +124,11 @@ export class ReplacementTurns {
         return true;
     }
 
-    private successorOf({ owner }: Replaced): Promise<unknown> {
+    private successorOf(node: Replaced): Promise<unknown> {
         return new Promise((started, abandoned) => {
             // Has no effect once the create has started.
             setTimeout(abandoned, this.timing.start).unref();
-            this.awaited.set(owner, started);
+            this.awaited.set(keyOf(node), started);
         });
     }
 

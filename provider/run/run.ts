@@ -9,7 +9,6 @@ import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { Rollout } from "./rollout";
-import { Declarations } from "./declarations";
 import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
 
@@ -31,10 +30,9 @@ export class Run {
     readonly tokens = new Set<string>();
     readonly permissions = new Permissions();
     readonly program = new Program();
-    readonly declarations = new Declarations();
     readonly turns = new ReplacementTurns();
     readonly dependents = new KnownDependents();
-    /** By the owner of the node that will install it. */
+    /** By the resource that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
     readonly silent = new SilentHosts();
     readonly inFlight = new InFlight();
@@ -50,8 +48,9 @@ export class Run {
         const own = this.permissions.addedTo(kindOf(node.role), inputsOf(node));
         const component = this.program.droppedBy(node);
         const current = component === undefined ? own : withCurrentSettings(own, component.settings);
-        const { owner } = this.declarations.resourceOf(node) ?? node;
-        const { minControllers = current.cluster.minControllers } = component ?? this.program.componentOf(owner) ?? {};
+        const { owner } = this.program.resourceOf(node) ?? node;
+        const { minControllers = current.cluster.minControllers } =
+            component ?? this.program.componentOf({ ...node, owner }) ?? {};
         const inputs: NodeInputs = {
             ...current,
             cluster: { ...current.cluster, minControllers },
@@ -62,7 +61,7 @@ export class Run {
     }
 
     departures(clusterId: string): Departures {
-        const declared = this.declarations.groups().length === 0 ? [] : this.declarations.nodes();
+        const declared = this.program.groups().length === 0 ? [] : this.program.nodes();
         return { inFlight: this.inFlight.departingNodes(clusterId), declared, named: namedUnreachable() };
     }
 

@@ -93,7 +93,7 @@ export class LiveScene {
         if (stored === undefined) return this.show({ action: "create", kind, inputs });
         const result = difference(stored, inputs);
         this.run.remember(stored);
-        this.run.program.diffed(stored, inputs, result);
+        this.run.program.diffed(kind, stored, inputs, result);
         const change = { kind, inputs, old: stored as unknown as NodeOutputs };
         if (result.replaces.length === 0) return this.show({ action: "update", ...change });
         return this.show({ action: "replace", ...change, deletesFirst: result.deleteBeforeReplace });
@@ -109,7 +109,7 @@ export class LiveScene {
     private checked(kind: NodeKind, given: Bag): Bag {
         const { inputs, failures } = check(kind, given);
         assert.deepEqual(failures, []);
-        this.run.program.checked({}, given, inputs);
+        this.run.program.checked(kind, {}, given, inputs);
         return inputs;
     }
 

@@ -7,6 +7,7 @@ function droppedBy(pools: readonly string[], stored: Partial<NodeOutputs>): stri
     const program = new Program();
     for (const component of pools)
         program.checked(
+            "worker",
             {},
             { intent: { hosts: '[{"key":"z"}]' } },
             { owner: `${component}z`, lifecycle: { component } },

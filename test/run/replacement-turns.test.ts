@@ -63,7 +63,7 @@ describe("the turns of delete-first replacements", () => {
 
     it("remove no node, even without a limit, if another node's successor check fails later", async () => {
         const { turns, events, remove } = rollout();
-        const check = turns.checkOnce("b", () => sleep(20).then(failure));
+        const check = turns.checkOnce(turnOf("b", 1), () => sleep(20).then(failure));
         await Promise.all([
             assert.rejects(check, /no space left/),
             assert.rejects(remove(turnOf("a", undefined)), /the successor of another node could not join/),

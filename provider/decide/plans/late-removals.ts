@@ -1,8 +1,8 @@
 import { shortList } from "../../basics/text";
-import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { keyIn } from "../../model/intent";
 import { minorsBehind } from "../../model/k0s-version";
+import { nodesOf, Roster } from "../../model/roster";
 import { versionOfMember } from "../state/controller-versions";
 import { tracesOf } from "../state/dead";
 import { recordedControllers, type RecordedNode } from "../state/recorded-nodes";
@@ -19,12 +19,9 @@ export function refuseLateRemovals(
     workerTargets: readonly string[],
     cluster: ClusterFacts,
 ): Refusal | undefined {
-    const listed = component.hosts.flatMap(({ host }) => host ?? []);
-    const isDeleted = (node: RecordedNode): boolean => {
-        const key = keyIn(component.prefix, node);
-        const isListed = component.hosts.some((one) => one.key === key) || shareAddress([node.host], listed);
-        return key !== undefined && !isListed;
-    };
+    const roster = new Roster(nodesOf("controller", component));
+    const isDeleted = (node: RecordedNode): boolean =>
+        keyIn(component.prefix, node) !== undefined && roster.place("controller", node).fate === "dropped";
     const holdsUpWorkers = (node: RecordedNode): boolean => {
         const { member } = tracesOf(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;

@@ -10,6 +10,7 @@ import {
     removeUnreachableCommand,
 } from "../../model/intent";
 import { partsOf } from "../../model/owner";
+import { nodesOf, Roster } from "../../model/roster";
 import { hasHeartbeat } from "../state/alive";
 import { tracesOf } from "../state/dead";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
@@ -82,15 +83,13 @@ function infer(recorded: RecordedNode, succession: Succession, erased: boolean):
 }
 
 function isGivenUp(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
-    const key = component && keyIn(component.prefix, node);
-    if (component === undefined || key === undefined) return false;
+    if (component === undefined || keyIn(component.prefix, node) === undefined) return false;
     // An address that is not known may be this very controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
-    const listed = component.hosts.find((one) => one.key === key);
-    if (listed === undefined) return true;
-    if (erased) return listed.hasOverrides !== true;
-    const isInRun = component.hostsInRun?.some((host) => host === listed.host) ?? true;
-    return node.isProgramHost && listed.hasOverrides !== true && isInRun;
+    const { fate, resource } = new Roster(nodesOf(kind, component)).place(kind, node);
+    if (resource === undefined) return true;
+    const isInRun = component.hostsInRun?.some((host) => host === resource.host) ?? true;
+    return resource.hasOverrides !== true && (erased || (fate === "replaced" && isInRun));
 }
 
 function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {

@@ -3,6 +3,7 @@ import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
 import { partsOf } from "../../model/owner";
+import { Roster } from "../../model/roster";
 import type { Exempt } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
@@ -10,22 +11,26 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "./recor
  * The nodes of the stack of `owner` that the program has dropped, or whose resource it has given another host or machine. A targeted run may not
  * delete them, so this is never a reason to remove one.
  */
-function droppedAmong(nodes: readonly RecordedNode[], owner: string, { declared, named }: Departures): RecordedNode[] {
-    return nodes.filter((node) => {
+export function droppedAmong(
+    kind: NodeKind,
+    nodes: readonly RecordedNode[],
+    owner: string,
+    { declared, named }: Pick<Departures, "declared" | "named">,
+): RecordedNode[] {
+    const own = nodes.filter((node) => partsOf(node.owner).stack === partsOf(owner).stack);
+    const roster = new Roster(own.length > 0 ? declared : []);
+    return own.filter((node) => {
         const { host, peerAddress = host, machineId = "" } = node;
-        if (partsOf(node.owner).stack !== partsOf(owner).stack) return false;
-        const resource = declared.findLast((one) => one.owner === node.owner || one.formerOwner === node.owner);
-        const hasOtherMachine = machineId !== "" && (resource?.machineId ?? machineId) !== machineId;
-        if (hasOtherMachine && node.memberId === undefined) return true;
-        if (declared.some((one) => one.host !== undefined && shareAddress([host, peerAddress], [one.host])))
-            return false;
-        if (shareAddress([host, peerAddress], named)) return true;
-        return resource === undefined ? declared.length > 0 : node.isProgramHost && resource.host !== undefined;
+        const { fate, resource } = roster.place(kind, node);
+        if (kind === "worker" && machineId !== "" && (resource?.machineId ?? machineId) !== machineId) return true;
+        return fate === "unknown"
+            ? shareAddress([host, peerAddress], named)
+            : fate === "dropped" || fate === "replaced";
     });
 }
 
 export function departingControllers(cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
-    return droppedAmong(recordedControllers(cluster, []), owner, departures);
+    return droppedAmong("controller", recordedControllers(cluster, []), owner, departures);
 }
 
 /**
@@ -40,7 +45,7 @@ export function exemptDeparting(
 ): Exempt {
     const notReady = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
     const dropped = [
-        ...droppedAmong(notReady, owner, departures),
+        ...droppedAmong("worker", notReady, owner, departures),
         ...(kind === "worker" ? departingControllers(cluster, owner, departures) : []),
     ];
     return {

@@ -33,9 +33,9 @@ export async function warnOfTightLimit(
 }
 
 function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] {
-    const component = program.componentOf(inputs.owner);
+    const component = program.componentOf(inputs);
     if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
-    const replacements = program.replacementsBeside(inputs, cluster.helperFacts.clusterId);
+    const replacements = program.replacements.beside(inputs, cluster.helperFacts.clusterId);
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
 }
 

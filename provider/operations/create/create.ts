@@ -30,9 +30,7 @@ export async function create(run: Run, given: GivenInputs): Promise<{ id: string
     const { id, found } = await run.inFlight
         .track(node, "add", () => Prefetch.during(node, (prefetch) => add(node, given, prefetch)))
         .catch((error: unknown) => {
-            throw error instanceof MkeError && run.turns.hasRemoved(given.owner)
-                ? error.advising(REMOVED_FIRST)
-                : error;
+            throw error instanceof MkeError && run.turns.hasRemoved(given) ? error.advising(REMOVED_FIRST) : error;
         });
     return { id, outs: reportVersion(outputsOf(given, found)) };
 }
@@ -41,7 +39,7 @@ type NewNode = Node & { state: KnownNode };
 
 async function add(node: NewNode, given: GivenInputs, prefetch: Prefetch): Promise<Joined> {
     const { inputs, run } = node;
-    const ticket = run.program.ticketOf(inputs.owner);
+    const ticket = run.program.ticketOf(inputs);
     node.state = (ticket && (await bootstrapWith(ticket, node, prefetch))) ?? { token: randomUUID() };
     run.remember(node.state);
     const failed = (operation: HostOperation, error: unknown): unknown => {

@@ -12,7 +12,6 @@ import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasBegun } from "../../decide/tasks/facts";
 import type { KnownSettings, Origin } from "../../model/host";
-import { kindOf } from "../../model/inputs";
 import type { FoundOutputs } from "../../model/outputs";
 import { completeController } from "../../pipelines/add-controller";
 import { addNode } from "../../pipelines/add-node";
@@ -70,7 +69,7 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined
 /** Records the machine behind a new node, so that deletes leave it alone (safety.md 30) and its clones do not join (safety.md 4). */
 export function recordAdd(run: Run, { host, inputs }: Facts, plan: AddOnHost | Refusal | LeaveAlone): void {
     if (host === undefined) return;
-    run.declarations.reached(kindOf(inputs.role), inputs.owner, host.machineId);
+    run.program.reached(inputs, host.machineId);
     if (plan.kind === "add" && isJoin(plan)) run.inFlight.claimMachine(host);
 }
 

@@ -8,6 +8,7 @@ import type { AddOnHost } from "../../decide/tasks/add";
 import { shareAddress } from "../../model/addresses";
 import { bundlesOf } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
+import { keyOf } from "../../run/program";
 import { withJoinVersion } from "../../model/upgrade";
 import { prefetchBinary, type Prefetching } from "../../stages/files/prefetch-binary";
 import { prefetchBundles, type PrefetchedPaths } from "../../stages/files/prefetch-bundles";
@@ -34,23 +35,23 @@ export class Prefetch {
     static async during<T>(node: Node, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
         const { inputs, run } = node;
         const prefetch = new Prefetch(node);
-        const unused = [inputs.owner];
+        const unused = [keyOf(inputs)];
         try {
             return await action(prefetch);
         } catch (error) {
-            unused.push(...run.dependents.of(inputs.owner).map(({ owner }) => owner));
+            unused.push(...run.dependents.of(inputs.owner).map(({ kind, owner }) => keyOf({ role: kind, owner })));
             await prefetch.removeBundles?.();
             throw error;
         } finally {
             prefetch.isFinished = true;
             await prefetch.toDependents;
-            await Promise.all(unused.map((owner) => prefetch.discard(owner)));
+            await Promise.all(unused.map((key) => prefetch.discard(key)));
         }
     }
 
     /** The file that was copied for this node, unless its machine or its source turned out to be another. */
     pathFor({ inputs, hostFacts }: Pick<Machine, "inputs" | "hostFacts">): string | undefined {
-        const file = this.node.run.prefetched.get(inputs.owner);
+        const file = this.node.run.prefetched.get(keyOf(inputs));
         const isSame = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
         return isSame ? file.path : undefined;
     }
@@ -66,7 +67,7 @@ export class Prefetch {
         const access = { cluster, clusterFacts: facts.cluster };
         const target = session.target.onMachine({ machineId: hostFacts.machineId });
         const receiver = { ...access, inputs, log, target, hostFacts };
-        const wantsBinary = !run.prefetched.has(inputs.owner) && wantsBinaryEarly(hostFacts, inputs, source.version);
+        const wantsBinary = !run.prefetched.has(keyOf(inputs)) && wantsBinaryEarly(hostFacts, inputs, source.version);
         const hasDependents = wantsBinary && this.supplyDependents(source, access) > 0;
         const hasPeers = run.inFlight.isAddingController(inputs);
         if (wantsBinary && (hasDependents || hasPeers)) await this.copy(receiver, source);
@@ -114,7 +115,7 @@ export class Prefetch {
                 .onMachine({ machineId })
                 .removeFiles([path], commandDeadline())
                 .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
-        this.node.run.prefetched.set(inputs.owner, { path, machineId, k0s: inputs.k0s, remove });
+        this.node.run.prefetched.set(keyOf(inputs), { path, machineId, k0s: inputs.k0s, remove });
     }
 
     private async copyBundles(receiver: Prefetching): Promise<void> {
@@ -128,10 +129,10 @@ export class Prefetch {
         await prefetchBundles(receiver, made);
     }
 
-    private async discard(owner: string): Promise<void> {
+    private async discard(key: string): Promise<void> {
         const { prefetched } = this.node.run;
-        const file = prefetched.get(owner);
-        prefetched.delete(owner);
+        const file = prefetched.get(key);
+        prefetched.delete(key);
         await file?.remove();
     }
 }

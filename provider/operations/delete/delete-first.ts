@@ -15,7 +15,7 @@ import { checkSuccessor, servesNow } from "./check-successor";
  */
 export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
     const turn = await checkedTurn(run, old);
-    if (turn?.limit !== undefined && run.declarations.isLastOfComponent(old)) await run.turns.awaitRoom(turn);
+    if (turn?.limit !== undefined && run.program.isLastOfComponent(old)) await run.turns.awaitRoom(turn);
 }
 
 /** Runs a removal. If it precedes the node's own successor, it waits for its turn and requires that the successor can join. */
@@ -26,10 +26,10 @@ export async function beforeSuccessor(run: Run, old: NodeOutputs, removal: () =>
 
 /** Undefined unless the engine has shown the successor's inputs. */
 function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
-    const given = run.declarations.deletedFirst(old)?.successor;
+    const given = run.program.deletedFirst(old)?.successor;
     if (given === undefined) return undefined;
     const successor = run.program.withRoomToReplace(withLogins(given as unknown as GivenInputs));
-    return run.turns.checkOnce(successor.owner, async () => {
+    return run.turns.checkOnce(successor, async () => {
         const serves = await servesNow(newNode(run, run.removalInputs(old), old));
         await checkSuccessor(run, old, successor, serves);
         // A broken node does not wait: the healthy nodes ahead of it may be waiting for its removal.
@@ -39,8 +39,9 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
 }
 
 /** Undefined for a worker without `maxUnavailable`. */
-function limitFor({ program }: Run, { owner, role, pool }: NodeInputs): number | undefined {
+function limitFor({ program }: Run, node: NodeInputs): number | undefined {
+    const { role, pool } = node;
     if (role !== "worker") return 1;
     // The size of a pool of separate resources is not known here, so a percentage allows one at a time.
-    return pool && unavailableLimit(pool.maxUnavailable, program.componentOf(owner)?.hosts.length ?? 0);
+    return pool && unavailableLimit(pool.maxUnavailable, program.componentOf(node)?.hosts.length ?? 0);
 }

@@ -13,12 +13,13 @@ import {
     isHealthyMember,
     isLastController,
 } from "../../decide/tasks/remove";
-import type { NodeInputs } from "../../model/inputs";
+import { kindOf, type NodeInputs } from "../../model/inputs";
 import { keyIn } from "../../model/intent";
 import { endCluster } from "../../pipelines/end-cluster";
 import { withLogin } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
+import { siblingConnection } from "../../run/sibling-connection";
 import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
 import { skippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
@@ -105,21 +106,19 @@ function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone
 /** `destroy` declares nothing. It drops all hosts of a control plane that has opted in, with the settings that this node has stored. */
 function droppingComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
-    const isDestroy = run.declarations.nodes().length === 0;
+    const isDestroy = run.program.nodes().length === 0;
     if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
-function deleteInRun({ run: { declarations, program }, state: node }: NodeToDelete): DeleteInRun {
+function deleteInRun({ run: { program }, state: node }: NodeToDelete): DeleteInRun {
     // A component without hosts appears only in the manifest.
-    const group = declarations
-        .groups()
-        .find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
+    const group = program.groups().find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
     return {
         node,
-        declared: declarations.nodes(),
-        successor: declarations.resourceOf(node),
-        isDeletedFirst: declarations.deletedFirst(node) !== undefined,
+        declared: program.nodes(),
+        successor: program.resourceOf(node),
+        isDeletedFirst: program.deletedFirst(node) !== undefined,
         component: (program.droppedBy(node) ?? group)?.prefix,
     };
 }
@@ -140,7 +139,8 @@ async function destroyCluster(round: Round): Promise<void> {
  */
 async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
     const { hostKey = state.hostKey, ...stored } = inputs.connection;
-    const shared = run.declarations.siblingConnection(inputs);
+    if (run.program.roster().place(kindOf(inputs.role), inputs).fate === "kept") return inputs;
+    const shared = siblingConnection(inputs, run.program.checkedInputs());
     if (shared === undefined || hostKey === undefined || isDeepStrictEqual(shared, stored)) return inputs;
     const logsIn = async (tried: NodeInputs): Promise<boolean> =>
         (await optional(probeBriefly(openTarget({ inputs: tried, state }), tried))) !== undefined;

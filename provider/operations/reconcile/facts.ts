@@ -82,13 +82,13 @@ export function factsOf(
         },
         api: { apiAccess: apiAccessOf(config), ...defined({ externalAddress: externalHostOf(config) }) },
         run: {
-            hasRemovedPredecessor: run.turns.hasRemoved(inputs.owner),
+            hasRemovedPredecessor: run.turns.hasRemoved(inputs),
             clone: situation.host && run.inFlight.cloneOf(situation.host),
             tokens: run.tokens,
             departures: run.departures(clusterId),
             upgrading: run.rolloutOf(clusterId).inProgress(),
-            replacedWorkers: run.program
-                .confirmedReplacements()
+            replacedWorkers: run.program.replacements
+                .confirmed()
                 .filter(
                     ({ old, deletesFirst }) => old.role === "worker" && old.clusterId === clusterId && !deletesFirst,
                 )

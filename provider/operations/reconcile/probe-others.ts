@@ -53,12 +53,12 @@ async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFa
     const addresses = broken.flatMap((node) => node.addresses);
     const workers = run.dependents.of(inputs.owner).filter(({ kind, owner }) => kind === "worker" && owners.has(owner));
     const probes = checkedDependents(workers, inputs)
-        .filter((worker) => run.declarations.resourceOf(worker)?.machineId === undefined)
+        .filter((worker) => run.program.resourceOf(worker)?.machineId === undefined)
         // A host that is still at a broken Node's address is most likely down, so it is not waited for.
         .filter(({ host }) => !shareAddress([host], addresses))
         .map(async (worker) => {
             const machine = await openDependent(worker, PROBE_SECONDS);
-            if (!("skipped" in machine)) run.declarations.reached("worker", worker.owner, machine.hostFacts.machineId);
+            if (!("skipped" in machine)) run.program.reached(worker, machine.hostFacts.machineId);
         });
     await Promise.all(probes);
 }

@@ -19,13 +19,13 @@ import type { Task } from "./task";
 export function successionOf(
     run: Run,
     { inputs, host, cluster, records }: Facts,
-    component: Component | undefined = run.program.componentOf(inputs.owner),
+    component: Component | undefined = run.program.componentOf(inputs),
 ): Succession {
     const { program } = run;
     const { owner } = inputs;
     return {
         ...{ kind: kindOf(inputs.role), owner, records, named: namedUnreachable() },
-        lifecycle: program.lifecycleOf(owner),
+        lifecycle: program.lifecycleOf(inputs),
         isPermitted: permits(inputs),
         ...(component && {
             component: {
@@ -34,8 +34,8 @@ export function successionOf(
                 hostsInRun: program.hostsInRun(component),
             },
         }),
-        replaced: program
-            .replacementsBeside(inputs, cluster.helper.clusterId)
+        replaced: program.replacements
+            .beside(inputs, cluster.helper.clusterId)
             .map(({ old }) => ({ node: old, isPermitted: permits(run.removalInputs(old)) })),
         kept: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
     };
@@ -48,7 +48,7 @@ function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boole
 /** Uses the dead node's stored inputs if the engine has shown them, and otherwise those of the node that it blocks. */
 export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helper;
-    const stored = run.program.replacementsBeside(inputs, clusterId).find(({ old }) => old === dead)?.old;
+    const stored = run.program.replacements.beside(inputs, clusterId).find(({ old }) => old === dead)?.old;
     const { hostKey: _, ...connection } = inputs.connection;
     const { nodeName: _name, privateAddress: _address, ...shared } = inputs;
     const hasKubelet = inputs.role === "controller" && tracesOf(dead, cluster).node !== undefined;

@@ -70,7 +70,7 @@ export function repairTask(
             if (plan.kind === "finish") return addUnder(options, { ...round, plan });
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
             if (plan.kind === "repair") return repair({ ...round, plan });
-            await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs.owner));
+            await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const why = round.facts.unreachable ?? UNREACHABLE;
             round.session.log.line(`warning: ${why}; its settings are stored, and the drift remains`, "quiet");
             return { ...withDrift(foundIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };

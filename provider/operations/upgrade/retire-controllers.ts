@@ -3,7 +3,7 @@ import { shareAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { minorsBehind } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
-import type { Replacement } from "../../run/program";
+import type { Replacement } from "../../run/replacements";
 import type { Run } from "../../run/run";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { remove } from "../delete/delete";
@@ -22,12 +22,12 @@ export async function retireOldControllers(run: Run, worker: NodeInputs): Promis
         !deletesFirst &&
         shareAddress([host], listed) &&
         minorsBehind(old.k0sVersion ?? target, target) > 0;
-    const olds = run.program
-        .confirmedReplacements()
+    const olds = run.program.replacements
+        .confirmed()
         .filter(isInTheWay)
         .map(({ old }) => old);
     const isRemovable = (old: NodeOutputs): boolean =>
-        old.lifecycle?.retainOnDelete !== true && run.declarations.resourceOf(old)?.progress === "joined";
+        old.lifecycle?.retainOnDelete !== true && run.program.resourceOf(old)?.progress === "joined";
     const [first] = olds;
     if (first === undefined || !olds.every(isRemovable)) return;
     await run.rolloutOf(first.clusterId).retireOnce(() => removeAll(run, olds));

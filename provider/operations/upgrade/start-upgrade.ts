@@ -26,7 +26,7 @@ export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Pr
     const { run, inputs } = session;
     const workers = run.dependents.of(inputs.owner).filter(({ kind }) => kind === "worker");
     const workerTargets = checkedDependents(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
-    const component = run.program.componentOf(inputs.owner);
+    const component = run.program.componentOf(inputs);
     const refusal = component && refuseLateRemovals(component, workerTargets, cluster);
     if (refusal !== undefined) throw refusedBy(refusal, inputs.host);
     return dependentUpgrades(session);

@@ -53,11 +53,11 @@ describe("broken nodes that a run removes", () => {
             declare("x", { formerOwner: owner("w1") }),
             declare("x", { host: address("w1") }),
         ])
-            assert.deepEqual(exempt({ declared: [w1, declare("c3")] }).nodeNames, []);
+            assert.deepEqual(exempt({ declared: [w1, declare("c3", { kind: "controller" })] }).nodeNames, []);
     });
 
     it("include a host in PULUMI_MKE_REMOVE_UNREACHABLE whose resource has a new address", () => {
-        const declared = [declare("w1", { host: address("w3") }), declare("c3")];
+        const declared = [declare("w1", { host: address("w3") }), declare("c3", { kind: "controller" })];
         assert.deepEqual(exempt({ declared, named: [address("w1"), address("w2")] }).nodeNames, ["w1"]);
     });
 });

@@ -1,0 +1,70 @@
+/** The one answer to "what does the program ask for this node?". Each caller adds its own policy: erasing needs more proof than exempting. */
+import { normalAddress, shareAddress } from "./addresses";
+import type { NodeKind } from "./inputs";
+import type { DeclaredNode } from "./manifest";
+import { nodeKey } from "./owner";
+
+/** A node as the state, the cluster or an earlier manifest records it. */
+export interface Existing {
+    readonly owner: string;
+    readonly host?: string | undefined;
+    readonly peerAddress?: string | undefined;
+    /** False if `host` is its address inside the cluster, which the program may spell differently. */
+    readonly isProgramHost?: boolean;
+}
+
+/**
+ * - `kept`: its resource lists its address.
+ * - `moved`: only other resources list its address, for example after a rename without an alias.
+ * - `replaced`: its resource lists another address.
+ * - `dropped`: neither its resource nor its address is declared.
+ * - `unknown`: no program was seen, or its resource's address cannot be compared.
+ */
+export type Fate = "kept" | "moved" | "replaced" | "dropped" | "unknown";
+
+export interface Placement<N> {
+    readonly fate: Fate;
+    /** Its own resource, also under an alias. */
+    readonly resource: N | undefined;
+    /** The other resources that list its address. */
+    readonly listedBy: readonly N[];
+}
+
+type Listed = Pick<DeclaredNode, "kind" | "owner" | "formerOwner" | "host">;
+
+/** An index of declared nodes. */
+export class Roster<N extends Listed = DeclaredNode> {
+    private readonly byKey = new Map<string, N>();
+    private readonly byAddress = new Map<string, N[]>();
+
+    constructor(nodes: readonly N[]) {
+        for (const node of nodes) {
+            this.byKey.set(nodeKey(node.kind, node.owner), node);
+            if (node.host === undefined) continue;
+            const address = normalAddress(node.host);
+            this.byAddress.set(address, [...(this.byAddress.get(address) ?? []), node]);
+        }
+        for (const node of nodes)
+            if (node.formerOwner !== undefined) this.byKey.set(nodeKey(node.kind, node.formerOwner), node);
+    }
+
+    place(kind: NodeKind, { owner, host, peerAddress, isProgramHost = true }: Existing): Placement<N> {
+        const resource = this.byKey.get(nodeKey(kind, owner));
+        const addresses = [host ?? [], peerAddress ?? []].flat();
+        const listing = new Set(addresses.flatMap((address) => this.byAddress.get(normalAddress(address)) ?? []));
+        const listedBy = [...listing].filter((one) => one !== resource);
+        const placed = (fate: Fate): Placement<N> => ({ fate, resource, listedBy });
+        if (resource?.host !== undefined && shareAddress([resource.host], addresses)) return placed("kept");
+        if (listedBy.length > 0) return placed("moved");
+        if (resource === undefined) return placed(this.byKey.size > 0 ? "dropped" : "unknown");
+        return placed(isProgramHost && host !== undefined && resource.host !== undefined ? "replaced" : "unknown");
+    }
+}
+
+/** The entries of a host list as nodes. */
+export function nodesOf<H extends { readonly key: string }>(
+    kind: NodeKind,
+    { prefix, hosts }: { readonly prefix: string; readonly hosts: readonly H[] },
+): (H & { readonly kind: NodeKind; readonly owner: string })[] {
+    return hosts.map((listed) => ({ ...listed, kind, owner: prefix + listed.key }));
+}
