@@ -24,6 +24,7 @@ const FROM_EMPTY_FOLDER = cannot("it needs lab machines", {
     words: 'blocksOf("README.md"',
 });
 const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
+const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
 const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
 const ADOPTING = e2e("adopting-guide", "await engine.up(programOf(scene))");
 const ROTATING = e2e("life", "sim.rotateKey();");
@@ -176,6 +177,11 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi destroy", cannot(MACHINES, FROM_ENVIRONMENT)],
         [`eval "$(ssh-agent)" && ssh-add new-key`, cannot(MACHINES, FROM_AGENT)],
         ["pulumi destroy", cannot(MACHINES, FROM_AGENT)],
+    ],
+    "docs/guides/scheduled-backups.md": [
+        ["(umask 077 && set -C && head -c 32 /dev/urandom | base64 > passphrase)", SCHEDULED],
+        ["./backup.sh", SCHEDULED],
+        ["find archives -name '*-backup.tar.gz.age' -mmin -420 | grep -q .", SCHEDULED],
     ],
     "docs/guides/upgrading.md": [
         [
