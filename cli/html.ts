@@ -3,11 +3,16 @@ import type { Foresight, HostReport, HostState } from "../provider/inspect/host-
 import type { Inspection } from "../provider/inspect/inspection";
 import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
-import { faultTolerance, operationsOf, ownerInWords, STATE_WORDS } from "./text";
+import { faultTolerance, isExplainedByCluster, operationsOf, ownerInWords, STATE_WORDS } from "./text";
 
 /** One page that needs nothing else: it may be sent, printed, and read on a phone. */
-export function inspectionAsHtml({ hosts: inOrder, clusters }: Inspection): string {
-    const hosts = [...inOrder].sort((one, other) => URGENCY[one.state] - URGENCY[other.state]);
+export function inspectionAsHtml(inspection: Inspection): string {
+    const { clusters } = inspection;
+    const hosts = inspection.hosts
+        .map((host) =>
+            isExplainedByCluster(host, inspection) ? { ...host, error: "The cluster is unavailable." } : host,
+        )
+        .sort((one, other) => URGENCY[one.state] - URGENCY[other.state]);
     return markup`<!doctype html>
 <html lang="en">
 <head>

@@ -1,6 +1,7 @@
+import { documentPath } from "../provider/basics/documents";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import type { Foresight, HostReport } from "../provider/inspect/host-report";
-import type { Inspection } from "../provider/inspect/inspection";
+import { FINDING_HELPER, type Inspection } from "../provider/inspect/inspection";
 
 /** In words, for both the text and the page. */
 export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
@@ -10,15 +11,35 @@ export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
     unknown: "unknown",
 };
 
-/** A table of the hosts, each of them with what would be done to it, and the cluster. */
-export function inspectionAsText({ hosts, clusters }: Inspection): string {
+/** What is wrong with the cluster, if anything; then a table of the hosts, the plans for each, and the cluster's details. */
+export function inspectionAsText(inspection: Inspection): string {
+    const { hosts, clusters } = inspection;
     const rows = hosts.map((one) => [one.name, one.host, one.role, STATE_WORDS[one.state], rowOf(one), ownerOf(one)]);
     return [
+        ...clusters.flatMap(headline),
         ...columns([["NAME", "HOST", "ROLE", "STATE", "SCENARIO", "OWNER"], ...rows]),
-        ...hosts.flatMap(hostInWords),
-        ...clusters.flatMap((one) => ["", ...("error" in one ? [`cluster: ${one.error}`] : clusterInWords(one))]),
+        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap(hostInWords),
+        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...clusterInWords(one)])),
         "",
     ].join("\n");
+}
+
+/** The host's error only repeats that of its cluster. */
+export function isExplainedByCluster({ clusterUnavailable }: HostReport, { clusters }: Inspection): boolean {
+    return clusterUnavailable === true && clusters.length > 0 && clusters.every((cluster) => "error" in cluster);
+}
+
+/** Empty while all voters are healthy. */
+function headline(cluster: Inspection["clusters"][number]): string[] {
+    if ("error" in cluster) return [`cluster: ${cluster.error.replace(`${FINDING_HELPER}: `, "")}`, ""];
+    const voters = [...cluster.members, ...cluster.ghosts].filter(({ role }) => role !== "learner");
+    const unhealthy = voters.filter(({ healthy }) => !healthy).map(({ addresses }) => addresses[0]);
+    if (unhealthy.length === 0) return [];
+    return [
+        `cluster: serving, with ${voters.length - unhealthy.length} of ${voters.length} etcd voters healthy; ${faultTolerance(cluster)}`,
+        `Recover or replace ${unhealthy.join(", ")}: ${documentPath("guides/dead-machines.md")}`,
+        "",
+    ];
 }
 
 /** `2 VerdictHealthy`. */

@@ -3,14 +3,40 @@ import { normalAddress } from "../model/addresses";
 /** Hosts that have not responded to SSH in this run, so that it waits for each only once. It shortens waits and proves nothing. */
 export class SilentHosts {
     private readonly since = new Map<string, number>();
+    private readonly responded = new Set<string>();
+    private readonly lost = new Set<string>();
+    private readonly listeners = new Set<() => void>();
 
     /** `askedAt`: when the unanswered attempt began, by `performance.now()`. */
     add(host: string, askedAt: number): void {
         if (!this.has(host)) this.since.set(normalAddress(host), askedAt);
     }
 
+    /** The host has responded. */
     delete(host: string): void {
         this.since.delete(normalAddress(host));
+        this.responded.add(normalAddress(host));
+    }
+
+    /** A restore has declared these hosts gone. */
+    declareLost(hosts: readonly string[]): void {
+        for (const host of hosts) this.lost.add(normalAddress(host));
+        for (const listener of [...this.listeners]) listener();
+    }
+
+    /** False once a machine has responded at that address. */
+    isLost(host: string): boolean {
+        return this.lost.has(normalAddress(host)) && !this.responded.has(normalAddress(host));
+    }
+
+    /** Resolves once the host counts as lost, unless the signal is aborted first. */
+    whenLost(host: string, signal: AbortSignal): Promise<void> {
+        return new Promise((resolve) => {
+            const listener = (): void => (this.isLost(host) ? resolve() : undefined);
+            this.listeners.add(listener);
+            signal.addEventListener("abort", () => this.listeners.delete(listener));
+            listener();
+        });
     }
 
     has(host: string): boolean {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import {
     type EtcdCredentials,
     type EtcdOptions,
@@ -23,6 +24,8 @@ import { caFingerprint } from "../adapters/host/probe";
 import { requireOwnEtcd } from "./storage";
 
 const CONFIG_FLAG = /^(--config|-c)(=|$)/;
+/** Milliseconds that etcd has to explain a failure of the API server. */
+const ETCD_EXPLAINS_WITHIN = 1000;
 
 /** A cluster, seen through one of its controllers. */
 export interface ClusterConnection {
@@ -84,6 +87,14 @@ export class NeverJoined extends Unusable {}
 
 /** Its k0s has data of a cluster, and does not answer. */
 export class Silent extends Unusable {}
+
+/** Its etcd responds, and has no leader. */
+export class NoLeader extends Unusable {
+    /** `peerUrls`: one for each voter that this member knows. */
+    constructor(readonly peerUrls: readonly string[]) {
+        super("its etcd has no leader");
+    }
+}
 
 /** A host without a controller's service, such as one that is to become a controller. */
 export class NotInstalled extends NoCluster {}
@@ -263,12 +274,23 @@ export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "et
     // linearizable, so it also proves a quorum; a learner could not answer it, and is told from its status
     const listed = etcd.members();
     listed.catch(() => undefined);
-    const [clusterId, status] = await Promise.all([kube.clusterId(), etcd.status()]);
-    if (status.learner) throw new Unusable("its etcd member is still a learner");
-    if (status.leaderId === undefined) throw new Unusable("its etcd has no leader");
+    const voter = statusOfVoter(etcd);
+    const uid = kube.clusterId().catch(async (error: unknown) => {
+        await Promise.race([voter, sleep(ETCD_EXPLAINS_WITHIN, undefined, { ref: false })]);
+        throw error;
+    });
+    const [clusterId, status] = await Promise.all([uid, voter]);
     const { members, clusterId: etcdClusterId } = await listed;
     if (!members.some(({ id }) => id === status.memberId)) throw new Unusable("its etcd is not in its own member list");
     return { clusterId, memberId: status.memberId, etcdClusterId };
+}
+
+async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
+    const status = await etcd.status();
+    if (status.learner) throw new Unusable("its etcd member is still a learner");
+    if (status.leaderId !== undefined) return status;
+    const { members } = await etcd.members({ linearizable: false }).catch(() => ({ members: [] }));
+    throw new NoLeader(members.flatMap(({ learner, peerUrls }) => (learner ? [] : peerUrls.slice(0, 1))));
 }
 
 /** A missing file is as good as an empty one only where nobody named it: k0s then takes its defaults (k0s 1.36.3, cfgvars.go). */

@@ -1,5 +1,5 @@
 import { before, type Deadline } from "../basics/deadline";
-import { MkeError } from "../basics/errors";
+import { ConnectionError, MkeError } from "../basics/errors";
 import { shareAddress } from "../model/addresses";
 import type { ControllerAddress } from "../model/inputs";
 import type { Log } from "../basics/log";
@@ -7,8 +7,12 @@ import type { Member } from "../model/cluster";
 import { agreed, pinMismatch, type Pins } from "./agreement";
 import { type ClusterConnection, type ControllerClients, NoCluster, OtherCluster, Unusable } from "./controller";
 import type { HostFacts } from "../model/host";
+import { lostHostsIn } from "../model/lost-hosts";
+import { firstUsable, type Inspected } from "./first-usable";
+import { LostHostError, unlessLost } from "./lost-hosts";
 import { NewHostKey } from "./new-host-key";
 import { LoneControllerError, noHelper, OtherClusterError, type Skipped, skippedFor } from "./no-helper";
+import { conditionOf } from "./outage";
 import { removedIn, wasRemoved } from "./removed-controllers";
 import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
@@ -22,7 +26,8 @@ const CANDIDATE_LIMIT = 20_000;
 const OTHERS_LIMIT = 8_000;
 /** The same for a host that this run has already waited for in vain. */
 const SILENT_LIMIT = 250;
-const IS_TARGET_TOO = "it is the target of this operation, under another address";
+const IS_TARGET = "it is the target of this operation";
+const IS_TARGET_TOO = `${IS_TARGET}, under another address`;
 const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
@@ -52,8 +57,11 @@ export interface HelperRequest {
      * joined, or is noted in the cluster as taken out of it. Any other one that does not answer may have the real cluster behind it.
      */
     readonly alone?: ControllerAddress;
-    /** Asked when no candidate can be used: controllers that the cluster itself names. */
-    readonly lastResort?: (deadline: Deadline) => Promise<readonly ControllerAddress[]>;
+    /** Asked when no candidate can be used: controllers that the cluster itself names. `onProbed` receives the target's facts. */
+    readonly lastResort?: (
+        deadline: Deadline,
+        onProbed: (facts: HostFacts) => void,
+    ) => Promise<readonly ControllerAddress[]>;
     readonly clients?: ControllerClients;
     /** Milliseconds for one candidate; default 20 s. */
     readonly candidateLimit?: number;
@@ -61,75 +69,115 @@ export interface HelperRequest {
     readonly othersLimit?: number;
 }
 
-type Inspected = { readonly connection: ClusterConnection } | Skipped;
-
 /**
  * Connects to the first usable controller: never the target, and only one that fits the pins. The others are skipped with
  * a line each. Fails with a RefusedError when controllers disagree on the cluster or none can help, with a retryable
  * ConnectionError when one of those that could not be asked may come back.
  */
 export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
-    const skipped: Skipped[] = [];
+    const search: Search = { skipped: [] };
+    const { skipped } = search;
     const newKey = new NewHostKey(request.pins.caFingerprint ? request.alone : undefined, request.candidates);
-    const groups: ((deadline: Deadline) => Promise<readonly ControllerAddress[]>)[] = [
-        () => Promise.resolve(request.candidates),
-        (limit) => request.lastResort?.(limit).catch(newKey.holdBack) ?? Promise.resolve([]),
-    ];
-    for (const group of groups) {
-        const candidates = withoutKnown(await group(deadline), skipped);
-        const connection = await findAmong(request, candidates, skipped, deadline);
-        if (connection !== undefined) return connection;
-    }
-    const patient = await askSlowOnesAgain(request, skipped, deadline);
-    if (patient !== undefined) return patient;
-    const doubtful = skipped.filter(({ hasNoCluster, neverJoined }) => !hasNoCluster && neverJoined !== true);
-    // One whose k0s answers has something to say against it.
-    const alone = doubtful.every(({ isAway, isSilent }) => isAway || isSilent)
-        ? await connectAlone(request, doubtful, deadline).catch(newKey.rethrow)
-        : undefined;
-    if (alone !== undefined) return alone;
+    const among = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
+        findAmong(request, withoutKnown(candidates, skipped), skipped, deadline);
+    const connection =
+        (await among(request.candidates)) ??
+        (await among(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
+        (await askAgain(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
+        (await connectAlone(request, search, deadline).catch(newKey.rethrow)) ??
+        // The record of a restore only shortens waits, so no change fails because of it.
+        (await askAgain(request, skipped, ({ condition }) => condition === "lost", deadline));
+    if (connection !== undefined) return connection;
     if (newKey.error !== undefined) throw newKey.error;
-    const { target, pins } = request;
-    throw noHelper({ target, mayBeLast: request.alone !== undefined, isKnown: pins.clusterId !== undefined }, skipped);
+    const { target, pins, alone } = request;
+    const asking = { target, mayBeLast: alone !== undefined, isKnown: pins.clusterId !== undefined, own: search.own };
+    // The run may have learned of a restore only after a host had failed.
+    const isLost = ({ host, condition }: Skipped): boolean =>
+        condition === "unreachable" && request.onlyToRead === true && request.silent?.isLost(host) === true;
+    throw noHelper(
+        asking,
+        skipped.map((one) => (isLost(one) ? skippedFor(one.host, new LostHostError(one.host)) : one)),
+    );
+}
+
+/** What a search for a helper has found so far. */
+interface Search {
+    readonly skipped: Skipped[];
+    /** The target, if it is a controller. */
+    own?: Skipped;
+}
+
+/** The candidates that may have a cluster behind them. */
+function doubtfulIn({ skipped }: Search): Skipped[] {
+    return skipped.filter(({ hasNoCluster, neverJoined }) => !hasNoCluster && neverJoined !== true);
+}
+
+/** If other controllers are unusable too, an unreachable target is reported as one of them. */
+async function lastResort(
+    request: HelperRequest,
+    search: Search,
+    deadline: Deadline,
+): Promise<readonly ControllerAddress[]> {
+    const { target = "" } = request;
+    const onProbed = (facts: HostFacts): void => {
+        const condition = conditionOf(facts);
+        const own = { host: target, addresses: facts.addresses, reason: IS_TARGET, retryable: false };
+        search.own = { ...own, condition, hasNoCluster: condition === "blank", isBlank: condition === "blank" };
+    };
+    try {
+        return (await request.lastResort?.(deadline, onProbed)) ?? [];
+    } catch (error) {
+        const isAway = error instanceof ConnectionError && error.retryable;
+        if (!isAway || (doubtfulIn(search).length === 0 && !(error instanceof LostHostError))) throw error;
+        search.own = { ...skippedFor(target, error), isAway };
+        return [];
+    }
 }
 
 /**
- * A machine that answers by SSH and then takes too long is busy, not away: before a change it is asked once more, with all the time that
- * is left. What is found of it then takes the place of what was said of it in `skipped`.
+ * Before a change, asks the matching candidates once more, with all the time that is left: a host that accepts the login and then
+ * takes too long is busy, not down. The new results replace the old ones in `skipped`.
  */
-async function askSlowOnesAgain(
+async function askAgain(
     request: HelperRequest,
     skipped: Skipped[],
+    matches: (one: Skipped) => boolean,
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    const slow = new Set(skipped.flatMap(({ host, isSlow }) => (isSlow === true ? [host] : [])));
-    const candidates = request.onlyToRead === true ? [] : request.candidates.filter(({ host }) => slow.has(host));
+    const matching = new Set(skipped.filter(matches).map(({ host }) => host));
+    const candidates = request.onlyToRead === true ? [] : request.candidates.filter(({ host }) => matching.has(host));
     if (candidates.length === 0) return undefined;
     const hosts = candidates.map(({ host }) => host);
     request.log.line(`retrying with a longer timeout: ${hosts.join(", ")}`);
     skipped.splice(0, Infinity, ...skipped.filter(({ host }) => !hosts.includes(host)));
-    return findAmong({ ...request, candidateLimit: deadline.remaining }, candidates, skipped, deadline);
+    const { silent: _, ...patient } = request;
+    return findAmong({ ...patient, candidateLimit: deadline.remaining }, candidates, skipped, deadline);
 }
 
-/** `away`: listed controllers that do not answer, or whose k0s does not. They count as gone where the cluster notes that they were taken out of it. */
+/** Listed controllers that do not respond, or whose k0s does not, count as gone if the cluster has recorded their removal. */
 async function connectAlone(
     request: HelperRequest,
-    away: readonly Skipped[],
+    search: Search,
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    if (request.alone === undefined) return undefined;
+    const away = doubtfulIn(search);
+    if (request.alone === undefined || search.own?.isAway === true) return undefined;
+    // A controller whose k0s responds contradicts the target.
+    if (!away.every(({ isAway, isSilent }) => isAway || isSilent)) return undefined;
     const { host, connection: login } = request.alone;
     // Whatever was found a moment ago: nobody else has a word in it.
     const asked = { controller: { host, connection: login }, onlyToRead: false, deadline, limit: deadline.remaining };
-    const connection = await connectThrough(request, asked, () => undefined).catch((error: unknown) => {
+    let facts: HostFacts | undefined;
+    const connection = await connectThrough(request, asked, (found) => void (facts = found)).catch((error: unknown) => {
         if (error instanceof NoCluster) return undefined;
         if (error instanceof OtherCluster && away.length === 0) throw new OtherClusterError(host, error);
         const isDown = error instanceof MkeError || error instanceof Unusable;
         const isCertain = isDown && away.length === 0 && !(error instanceof AwayError) && !deadline.expired;
         if (isCertain && !(error instanceof UnsupportedStorageError)) throw new LoneControllerError(host, error);
         // Those that are away may be what it lacks.
-        if (error instanceof Unusable) return undefined;
-        throw error;
+        if (!(error instanceof Unusable)) throw error;
+        search.own = skippedFor(host, error, facts);
+        return undefined;
     });
     if (connection === undefined) return undefined;
     try {
@@ -140,6 +188,8 @@ async function connectAlone(
         throw error;
     }
     connection.close();
+    // The target serves, so there is no outage to describe.
+    if (search.own !== undefined) search.own = { ...search.own, condition: undefined };
     return undefined;
 }
 
@@ -188,12 +238,10 @@ async function firstOf(
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
     const rank = ({ host }: ControllerAddress): number => (request.silent?.has(host) === true ? 1 : 0);
-    for (const candidate of [...candidates].sort((a, b) => rank(a) - rank(b))) {
-        const inspected = await inspect(request, candidate, deadline);
-        if ("connection" in inspected) return inspected.connection;
-        skip(request, inspected, skipped);
-    }
-    return undefined;
+    const ranked = [...candidates].sort((a, b) => rank(a) - rank(b));
+    const { connection, failures } = await firstUsable(ranked, (candidate) => inspect(request, candidate, deadline));
+    for (const failure of failures) skip(request, failure, skipped);
+    return connection;
 }
 
 /** All at once. One that hangs has as long as any, until another one can be used. */
@@ -244,7 +292,7 @@ function itsTarget({ helper }: ClusterConnection): Skipped {
 
 function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
     // Most likely it is to become a controller. Where nobody can help, the error names each of them.
-    const from = one.isBlank === true ? "debug" : "normal";
+    const from = one.isBlank === true || one.condition === "lost" ? "debug" : "normal";
     // That the target does not help itself needs no line.
     if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, from);
     skipped.push(one);
@@ -252,12 +300,13 @@ function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
 
 async function inspect(request: HelperRequest, candidate: ControllerAddress, deadline: Deadline): Promise<Inspected> {
     const askedAt = performance.now();
+    let facts: HostFacts | undefined;
     try {
-        return { connection: await connectCandidate(request, candidate, deadline) };
+        return { connection: await connectCandidate(request, candidate, deadline, (found) => (facts = found)) };
     } catch (error) {
         if (isEnough(request) && error instanceof AwayError && error.retryable)
             request.silent?.add(candidate.host, askedAt);
-        return skippedFor(candidate.host, error);
+        return skippedFor(candidate.host, error, facts);
     }
 }
 
@@ -265,12 +314,14 @@ async function connectCandidate(
     request: HelperRequest,
     candidate: ControllerAddress,
     deadline: Deadline,
+    onProbed: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
-    if (candidate.host === request.target) throw new NoCluster("it is the target of this operation");
+    if (candidate.host === request.target) throw new NoCluster(IS_TARGET);
     const isOther = (): NoCluster => new NoCluster(IS_TARGET_TOO);
     if (request.itself?.includes(candidate.host)) throw isOther();
-    const refuse = ({ addresses }: HostFacts): void => {
-        if (request.target !== undefined && shareAddress(addresses, [request.target])) throw isOther();
+    const refuse = (facts: HostFacts): void => {
+        if (request.target !== undefined && shareAddress(facts.addresses, [request.target])) throw isOther();
+        onProbed(facts);
     };
     const limit = request.candidateLimit ?? CANDIDATE_LIMIT;
     const asked = { controller: candidate, onlyToRead: isEnough(request), deadline, limit };
@@ -283,8 +334,13 @@ async function connectThrough(
     refuse: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
-    const found = await findController({ ...asked, paths: { dataDir, k0sPath } }, openHost, clients);
-    request.silent?.delete(asked.controller.host);
+    const { host } = asked.controller;
+    const found = await unlessLost(host === request.target ? undefined : request.silent, host, async () => {
+        const controller = await findController({ ...asked, paths: { dataDir, k0sPath } }, openHost, clients);
+        request.silent?.delete(host);
+        request.silent?.declareLost(lostHostsIn(controller.facts.marker));
+        return controller;
+    });
     refuse(found.facts);
     const connection = found.connect();
     const mismatch = pinMismatch(request.pins, connection);

@@ -1,11 +1,17 @@
 import { adviceOnDates } from "../basics/certificate-dates";
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
+import type { HostFacts } from "../model/host";
 import { RESTORE_ADVICE, START_LONE_CONTROLLER } from "../model/start-advice";
 import { FINDING_HELPER } from "./agreement";
-import { NeverJoined, NoCluster, NotInstalled, Silent } from "./controller";
+import { hostOf } from "./cluster-view";
+import { NeverJoined, NoCluster, NoLeader, NotInstalled, Silent } from "./controller";
+import { LostHostError } from "./lost-hosts";
+import { type Condition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
+
+const NONE_USABLE = "none of the controllers can be used";
 
 /**
  * The node itself is the only controller that is left, answers by SSH, and its cluster cannot be asked. `advice` is for where
@@ -39,8 +45,7 @@ export class NoClusterError extends RefusedError {}
 export class ClusterNotFoundError extends RefusedError {}
 
 /** A controller that cannot help, and why. */
-export interface Skipped {
-    readonly host: string;
+export interface Skipped extends ControllerState {
     readonly reason: string;
     /** It may be there later without anybody changing the program. */
     readonly retryable: boolean;
@@ -59,19 +64,30 @@ export interface Skipped {
     readonly unsupported?: UnsupportedStorageError;
 }
 
-export function skippedFor(host: string, error: unknown): Skipped {
+/** `facts`: undefined if the host could not be probed. */
+export function skippedFor(host: string, error: unknown, facts?: HostFacts): Skipped {
+    const isSilent = error instanceof Silent || (error instanceof ConnectionError && error.refused);
+    const isDown = isSilent || [NoLeader, NeverJoined, NotInstalled].some((kind) => error instanceof kind);
     return {
         host,
+        condition: facts === undefined ? conditionAfter(error) : isDown ? conditionOf(facts) : undefined,
+        addresses: facts?.addresses,
+        ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
         retryable: error instanceof MkeError && error.retryable,
         hasNoCluster: error instanceof NoCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
         isAway: error instanceof AwayError,
-        isSilent: error instanceof Silent || (error instanceof ConnectionError && error.refused),
+        isSilent,
         isSlow: error instanceof TimeoutError,
         ...(error instanceof UnsupportedStorageError && { unsupported: error }),
     };
+}
+
+function conditionAfter(error: unknown): Condition | undefined {
+    if (error instanceof LostHostError) return "lost";
+    return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
 }
 
 /** For whom a controller was looked for. */
@@ -81,15 +97,22 @@ interface Asking {
     readonly mayBeLast: boolean;
     /** It was part of a cluster before, or the program says of which one it is. */
     readonly isKnown: boolean;
+    /** The state of the target, if it is a controller and was tried. */
+    readonly own?: Skipped | undefined;
 }
 
 /** What a person is told where none of the controllers can help. */
-export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readonly Skipped[]): MkeError {
+export function noHelper({ target, mayBeLast, isKnown, own }: Asking, candidates: readonly Skipped[]): MkeError {
+    const others = candidates.filter(({ host }) => host !== target);
+    const hasOthers = others.some(({ hasNoCluster }) => !hasNoCluster);
+    const skipped = own !== undefined && (hasOthers || own.condition === "lost") ? [own, ...others] : candidates;
     const [unsupported] = skipped.flatMap((one) => one.unsupported ?? []);
     if (unsupported !== undefined) return unsupported;
     const isNobody = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
     const isNew = isNobody && !isKnown;
     const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
+    const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
+    const outage = isNobody || adviceOnDates(output) !== undefined ? undefined : describeOutage(states);
     const details = {
         stage: FINDING_HELPER,
         host: isNew ? target : undefined,
@@ -101,6 +124,7 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
               ? REPLACED
               : (adviceOnDates(output) ??
                 otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
+        ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
     if (isNew) return new NoClusterError(details);
     if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
@@ -109,9 +133,7 @@ export function noHelper({ target, mayBeLast, isKnown }: Asking, skipped: readon
 
 function whyNobody(named: number, isNew: boolean): string {
     if (named === 0) return "no controller is listed";
-    return isNew
-        ? "none of the controllers can be used: there is no cluster behind cluster.controllers"
-        : "none of the controllers can be used";
+    return isNew ? `${NONE_USABLE}: there is no cluster behind cluster.controllers` : NONE_USABLE;
 }
 
 /** All that the state names were controllers once. A resource that the program no longer has is removed with what the state says. */

@@ -44,6 +44,8 @@ export interface HostReport {
     readonly state: HostState;
     /** Why it could not be looked at; all below is absent then. */
     readonly error?: string;
+    /** True if `error` is that no controller can be used. */
+    readonly clusterUnavailable?: true;
     readonly nodeName?: string;
     /** The program that has the node; absent where none does. */
     readonly owner?: Owner;

@@ -1,6 +1,7 @@
 import { closeAll } from "../adapters/ssh/pool";
-import { messageOf } from "../basics/errors";
+import { messageOf, MkeError } from "../basics/errors";
 import { allPrintable } from "../basics/text";
+import { FINDING_HELPER } from "../cluster/agreement";
 import type { DescribedNode } from "../hosts-file";
 import { completeInputs } from "../inputs/check";
 import { clusterInputs } from "../inputs/functions";
@@ -14,6 +15,8 @@ import { type HostReport, hostReportOf, unknownHost } from "./host-report";
 import type { ClusterReport } from "./report";
 import type { StackNode } from "./stack";
 import { inspectBootstrap } from "./bootstrap";
+
+export { FINDING_HELPER };
 
 /** A host to look at, and what a state knows of its node. */
 export interface Subject {
@@ -84,7 +87,8 @@ async function lookAtHost(run: Run, { name, inputs, state }: Subject, timeout: n
         const patient = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
         return allPrintable(hostReportOf(described, await dryRun(run, patient, state)));
     } catch (error) {
-        return unknownHost(described, messageOf(error));
+        const hasNoHelper = error instanceof MkeError && error.details.stage === FINDING_HELPER;
+        return { ...unknownHost(described, messageOf(error)), ...(hasNoHelper && { clusterUnavailable: true }) };
     }
 }
 

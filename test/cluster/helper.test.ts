@@ -275,7 +275,7 @@ describe("finding a controller to work through", () => {
         const withoutLeader = { etcd: { status: async () => ({ memberId: 2n, leaderId: undefined, learner: false }) } };
         const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
         await assert.rejects(connect({ "10.0.0.1": killed, "10.0.0.2": withoutLeader }, alone), {
-            message: /none of the controllers can be used\n {2}10\.0\.0\.1: /,
+            message: /none of the controllers can be used\n {2}10\.0\.0\.2: .*\n {2}10\.0\.0\.1: /,
         });
     });
 

@@ -16,7 +16,16 @@ const FILES_PAGE = "docs/hosts-files.md";
 
 /** The compiler asks for each field. */
 const FIELDS: Readonly<Record<keyof HostReport, true>> = {
-    ...{ name: true, host: true, role: true, state: true, error: true, nodeName: true, owner: true },
+    ...{
+        name: true,
+        host: true,
+        role: true,
+        state: true,
+        error: true,
+        clusterUnavailable: true,
+        nodeName: true,
+        owner: true,
+    },
     ...{
         k0sVersion: true,
         machineId: true,

@@ -1,5 +1,6 @@
 import type { Era } from "../state/era";
 import { counted } from "../../basics/text";
+import { majority } from "../../model/majority";
 import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 /** How many of a cluster's voters count, and what the target is among them. */
@@ -54,9 +55,7 @@ export const END_JOIN =
     "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
     "resource, or see the runbook.";
 
-export function majority(voters: number): number {
-    return Math.floor(voters / 2) + 1;
-}
+export { majority };
 
 /** safety.md 8, removing. */
 export function mayRemove(removal: MemberRemoval): Permission {

@@ -62,6 +62,7 @@ function probe(target: HostView, node: Node): Promise<HostFacts | undefined> {
 /** Leaves the wait for a silent host to the ordinary removal, which can ask the cluster whether the host is dead. */
 function probeOnce(target: HostView, node: Node): Promise<HostFacts | undefined> {
     const { inputs, run } = node;
+    if (run.silent.isLost(inputs.host)) return Promise.resolve(undefined);
     const seconds = Math.max(briefSeconds(inputs) - run.silent.silentFor(inputs.host) / 1000, 1);
     const askedAt = performance.now();
     return probeTarget(target, node, seconds).catch((error: unknown) => {

@@ -2,6 +2,7 @@ import { Deadline } from "../../basics/deadline";
 import { ConnectionError, TimeoutError } from "../../basics/errors";
 import { tellingProgress } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
+import { unlessLost } from "../../cluster/lost-hosts";
 import { hasHeartbeat } from "../../decide/state/alive";
 import { livenessOf, tracesOf } from "../../decide/state/dead";
 import type { ClusterFacts } from "../../model/cluster";
@@ -37,6 +38,11 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
     const { host, timeouts, connection } = session.inputs;
     const { silent } = session.run;
     const wait = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT.least), DEAD_WAIT.most);
+    if (action === "remove" && silent.isLost(host) && !hasTraces(session.state, await view)) {
+        const probe = (deadline: Deadline): Promise<HostFacts> =>
+            unlessLost(silent, host, () => session.probe(deadline));
+        return probeHost({ ...session, probe }, wait);
+    }
     if (session.state.nodeName === undefined || timeouts.connect <= wait) return probeHost(session, timeouts.connect);
     const end = Deadline.afterSeconds(timeouts.connect);
     const waitFully = (): Promise<Probed> =>
@@ -65,10 +71,15 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
     }
 }
 
+function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
+    const { node, member } = tracesOf(known, cluster);
+    return node !== undefined || member !== undefined;
+}
+
 /** The cluster cannot confirm the death of a node that has not joined yet. */
 function verdictOn(known: KnownNode, action: Action, cluster: ClusterFacts): "dead" | "dying" | "wait" {
     const { node, member } = tracesOf(known, cluster);
-    if (node === undefined && member === undefined) return action === "remove" ? "dead" : "wait";
+    if (!hasTraces(known, cluster)) return action === "remove" ? "dead" : "wait";
     if (livenessOf(known, cluster).life === "dead") return "dead";
     const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";
     return isUp ? "wait" : "dying";

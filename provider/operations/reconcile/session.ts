@@ -4,9 +4,11 @@ import { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { InputError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
+import { optional } from "../../basics/optional";
 import { tellingProgress } from "../../basics/progress";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
+import { unlessLost } from "../../cluster/lost-hosts";
 import { controllersNamedBy } from "../../cluster/named-controllers";
 import { glanceAt } from "../../cluster/shared-controller";
 import type { Facts } from "../../decide/tasks/facts";
@@ -14,6 +16,7 @@ import { addressesOf } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { ControllerAddress, NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
+import { lostHostsIn } from "../../model/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
 import { withJoinVersion } from "../../model/upgrade";
 import type { TrackedNode } from "../../run/in-flight";
@@ -82,26 +85,44 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = HELPER_SECONDS, without, probesEarly = false } = options;
     const [log, target, pins] = [logOf(inputs), openTarget(node), pinsOf(node)];
-    let early = probesEarly ? sharedProbe(node, target) : undefined;
+    const noted = (facts: HostFacts): HostFacts => {
+        run.silent.delete(inputs.host);
+        run.silent.declareLost(lostHostsIn(facts.marker));
+        return facts;
+    };
+    const glance = probesEarly
+        ? unlessLost(run.silent, inputs.host, () => sharedProbe(node, target).then(noted))
+        : undefined;
     // Its failure is of no interest if no helper is found.
-    early?.catch(() => undefined);
+    glance?.catch(() => undefined);
+    let early = glance;
     const probe = async (deadline: Deadline): Promise<HostFacts> => {
-        const first = early ?? target.probe(expectedPaths(node), deadline);
+        const first = early ?? target.probe(expectedPaths(node), deadline).then(noted);
         early = undefined;
         return followLayout(target, node, await first, deadline);
     };
     const isController = inputs.role !== "worker";
-    const probeOwn = (deadline: Deadline): Promise<HostFacts> => target.probe(probePaths(inputs), deadline);
+    const probeOwn = (deadline: Deadline): Promise<HostFacts> => target.probe(probePaths(inputs), deadline).then(noted);
+    const candidates = candidatesFor(node, pins.clusterId).filter(({ host }) => host !== without);
+    // A new controller may be a restored one, whose marker spares the wait for its predecessors.
+    const hasSilent = candidates.some(({ host }) => run.silent.has(host) && !run.silent.isLost(host));
+    if (isController && node.isNew && hasSilent)
+        probeOwn(Deadline.afterSeconds(briefSeconds(inputs))).catch(() => undefined);
     const request = {
         ...{ pins, log, openHost, silent: run.silent, dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
-        candidates: candidatesFor(node, pins.clusterId).filter(({ host }) => host !== without),
+        candidates,
         target: inputs.host,
         itself: ownAddresses,
         ...(isController && { alone: { host: inputs.host, connection: inputs.connection } }),
         onlyToRead: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwn(deadline)),
-        lastResort: async (deadline: Deadline) =>
-            isController ? controllersNamedBy(target, await probeOwn(deadline), inputs.connection, deadline) : [],
+        lastResort: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
+            // A worker names no controllers, but its marker may explain their silence.
+            if (!isController) return glance === undefined ? [] : optional(glance).then(() => []);
+            const facts = await (glance ?? probeOwn(deadline));
+            onProbed(facts);
+            return controllersNamedBy(target, facts, inputs.connection, deadline);
+        },
     };
     const release = target.keep();
     const cluster = await tellingProgress(

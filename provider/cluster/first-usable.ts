@@ -1,0 +1,43 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ClusterConnection } from "./controller";
+import type { Skipped } from "./no-helper";
+
+export type Inspected = { readonly connection: ClusterConnection } | Skipped;
+
+/** Milliseconds after which the remaining candidates are tried too. A controller that is up responds sooner. */
+const HEAD_START = 3000;
+
+/**
+ * Tries the candidates in order, and all remaining ones at once if that takes long, so that their timeouts do not add up. Returns the
+ * first connection, if any, and the failures until then.
+ */
+export async function firstUsable<T>(
+    candidates: readonly T[],
+    inspect: (candidate: T) => Promise<Inspected>,
+    headStart = HEAD_START,
+): Promise<{ connection: ClusterConnection | undefined; failures: Skipped[] }> {
+    const stop = new AbortController();
+    const slow = sleep(headStart, undefined, { signal: stop.signal }).catch(() => undefined);
+    const failures: (Skipped | undefined)[] = [];
+    let connection: ClusterConnection | undefined;
+    let onFound = (): void => undefined;
+    const found = new Promise<void>((resolve) => (onFound = resolve));
+    const attempt = async (candidate: T, index: number): Promise<void> => {
+        const result = await inspect(candidate);
+        if (!("connection" in result)) failures[index] = result;
+        else if (connection !== undefined) result.connection.close();
+        else {
+            connection = result.connection;
+            onFound();
+        }
+    };
+    const attempts: Promise<void>[] = [];
+    for (const [index, candidate] of candidates.entries()) {
+        if (connection !== undefined) break;
+        attempts.push(attempt(candidate, index));
+        await Promise.race([attempts[index], slow]);
+    }
+    await Promise.race([found, Promise.all(attempts)]);
+    stop.abort();
+    return { connection, failures: failures.filter((failure) => failure !== undefined) };
+}

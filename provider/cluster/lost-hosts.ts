@@ -1,0 +1,40 @@
+import { before, Deadline } from "../basics/deadline";
+import { ConnectionError } from "../basics/errors";
+import type { SilentHosts } from "../basics/silent-hosts";
+import { AwayError } from "./shared-controller";
+
+/** Milliseconds for a host that was declared gone: another machine may have its address by now. */
+const GRACE = 3000;
+
+/** The host does not respond, and `pulumi-mke restore --gone` has named it. */
+export class LostHostError extends AwayError {
+    constructor(host: string) {
+        super({ stage: "connecting", host, what: "it was declared gone in a restore, and does not respond" });
+    }
+}
+
+/**
+ * Runs an attempt to reach the host. A host that was declared gone gets one short attempt per run, also if the run learns of the
+ * restore while the attempt is waiting.
+ */
+export async function unlessLost<T>(
+    silent: SilentHosts | undefined,
+    host: string,
+    attempt: () => Promise<T>,
+    grace = GRACE,
+): Promise<T> {
+    if (silent === undefined) return attempt();
+    if (silent.isLost(host) && silent.has(host)) throw new LostHostError(host);
+    const [askedAt, end, result] = [performance.now(), Deadline.after(grace), attempt()];
+    const stop = new AbortController();
+    const cutShort = silent.whenLost(host, stop.signal).then(() => before(end, result, () => new LostHostError(host)));
+    try {
+        return await Promise.race([result, cutShort]);
+    } catch (error) {
+        if (!silent.isLost(host) || !(error instanceof ConnectionError) || !error.retryable) throw error;
+        silent.add(host, askedAt);
+        throw new LostHostError(host);
+    } finally {
+        stop.abort();
+    }
+}

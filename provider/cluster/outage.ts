@@ -1,0 +1,132 @@
+/** Describes a cluster none of whose controllers can be used, and names the next step. */
+import { documentPath } from "../basics/documents";
+import type { ErrorDetails } from "../basics/errors";
+import { shellWord } from "../basics/shell";
+import { shareAddress } from "../model/addresses";
+import type { HostFacts } from "../model/host";
+import { majority } from "../model/majority";
+import { RESTORE_ADVICE } from "../model/start-advice";
+
+/**
+ * - `blank`: no controller is installed.
+ * - `no-data`: k0s does not respond, and its etcd database is missing.
+ * - `stopped`: the service is stopped, and its etcd database exists.
+ * - `running`: the service is started, but does not serve.
+ * - `unreachable`: SSH does not respond.
+ * - `lost`: the same, and a restore has declared the host gone.
+ */
+export type Condition = "blank" | "no-data" | "stopped" | "running" | "unreachable" | "lost";
+
+export interface ControllerState {
+    readonly host: string;
+    /** Undefined if the failure is not an outage: a rejected login, or another cluster. */
+    readonly condition?: Condition | undefined;
+    /** All addresses of the host, if it was probed. */
+    readonly addresses?: readonly string[] | undefined;
+    /** The peer addresses of etcd's voters, if this controller's etcd reports that it has no leader. */
+    readonly votersWithoutLeader?: readonly string[] | undefined;
+}
+
+export type Outage = Pick<ErrorDetails, "what" | "advice" | "topic">;
+
+const RESTORING = `${documentPath("backups.md")}#restoring`;
+
+/** The condition of a probed host that does not serve. */
+export function conditionOf({ units: { controller }, data, status }: HostFacts): Condition {
+    if (controller === undefined) return "blank";
+    if (status.state === "answers") return "running";
+    if (!data.etcdDatabase && data.etcdDirectories?.length === 0) return "no-data";
+    return ["inactive", "failed"].includes(controller.active) ? "stopped" : "running";
+}
+
+/** Undefined if the states do not show an outage. */
+export function describeOutage(states: readonly ControllerState[]): Outage | undefined {
+    const controllers = states.filter(({ condition }) => condition !== "blank");
+    const hostsThatAre = (...conditions: readonly Condition[]): string[] =>
+        controllers.flatMap(({ host, condition }) => (condition && conditions.includes(condition) ? [host] : []));
+    const voters = states.find(({ votersWithoutLeader }) => votersWithoutLeader?.length)?.votersWithoutLeader;
+    const isExplained = controllers.length > 0 && controllers.every(({ condition }) => condition !== undefined);
+    if (voters === undefined && !isExplained) return undefined;
+    if (hostsThatAre("lost").length > 0) return afterRestore(hostsThatAre("lost"));
+
+    const [running, stopped] = [hostsThatAre("running"), hostsThatAre("stopped")];
+    const total = voters?.length ?? controllers.length;
+    const missing = majority(total) - running.length - stopped.length;
+    if (missing <= 0) return stopped.length > 0 ? stoppedControllers(stopped) : notServing(running);
+    const present = controllers
+        .filter(({ host }) => [...running, ...stopped].includes(host))
+        .flatMap(({ host, addresses = [] }) => [host, ...addresses]);
+    const absent = (voters ?? controllers.map(({ host }) => host)).filter((host) => !shareAddress([host], present));
+    const unreachable = hostsThatAre("unreachable");
+    // Controllers that do not respond to SSH may still have quorum among themselves.
+    if (voters === undefined && unreachable.length >= majority(total)) return unknownState(unreachable);
+    const erased = states.filter(({ condition }) => condition === "blank" || condition === "no-data");
+    const erasedAddresses = erased.flatMap(({ host, addresses = [] }) => [host, ...addresses]);
+    const recoverable = absent.filter((host) => !shareAddress([host], erasedAddresses));
+    return lostQuorum({ total, missing, stopped, recoverable });
+}
+
+function afterRestore(lost: readonly string[]): Outage {
+    return {
+        what: `the cluster was restored without ${lost.join(", ")}`,
+        advice: "List the restored host among the controllers. `pulumi up` then finds the cluster there.",
+    };
+}
+
+function startAdvice(stopped: readonly string[]): string {
+    return `Run \`systemctl start k0scontroller\` on ${stopped.join(", ")}`;
+}
+
+function stoppedControllers(stopped: readonly string[]): Outage {
+    return {
+        what: `k0s is stopped on ${stopped.join(", ")}, with etcd's data in place`,
+        advice:
+            `${startAdvice(stopped)}. The API returns once a majority is running, so do not wait for one before starting the next. ` +
+            "Leave them stopped only if the cluster has since been restored on another host.",
+        topic: "quorum",
+    };
+}
+
+function notServing(running: readonly string[]): Outage {
+    return {
+        what: `k0s is started on ${running.join(", ")}, but the cluster is not serving`,
+        advice:
+            "If k0s has just started, wait a minute. Otherwise check `journalctl -u k0scontroller` on these hosts, and that " +
+            "a majority of etcd's members is running and can connect to each other on port 2380.",
+        topic: "quorum",
+    };
+}
+
+function unknownState(unreachable: readonly string[]): Outage {
+    return {
+        what: `the state of the cluster is unknown: ${unreachable.join(", ")} cannot be reached by SSH`,
+        advice:
+            "Name a running controller of this cluster in `cluster.controllers`, or make these hosts reachable from this machine. " +
+            RESTORE_ADVICE,
+    };
+}
+
+interface LostQuorum {
+    readonly total: number;
+    /** How many more voters a majority needs, once the stopped ones are started. */
+    readonly missing: number;
+    readonly stopped: readonly string[];
+    /** The absent voters that may still have their data. */
+    readonly recoverable: readonly string[];
+}
+
+function lostQuorum({ total, missing, stopped, recoverable }: LostQuorum): Outage {
+    const needed = majority(total);
+    const gone = recoverable.map((host) => ` --gone ${shellWord(host)}`).join("");
+    const restore = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${gone}\` (${RESTORING}).`;
+    const start = stopped.length > 0 ? ` ${startAdvice(stopped)} as well.` : "";
+    return {
+        what: `etcd has lost quorum: it needs ${needed} of its ${total} members, and has ${needed - missing}`,
+        advice:
+            recoverable.length >= missing
+                ? `Bring back at least ${missing} of ${recoverable.join(", ")} with the original disk; the cluster then recovers ` +
+                  `without losing data.${start} Only if that is impossible, ${restore}`
+                : `Too few controllers still have etcd's data. Mount their original disks again, or ${restore}`,
+        topic: "quorum",
+    };
+}

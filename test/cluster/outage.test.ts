@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { SilentHosts } from "../../provider/basics/silent-hosts";
+import type { ClusterConnection } from "../../provider/cluster/controller";
+import { firstUsable, type Inspected } from "../../provider/cluster/first-usable";
+import { LostHostError, unlessLost } from "../../provider/cluster/lost-hosts";
+import { type Condition, describeOutage } from "../../provider/cluster/outage";
+
+const never = <T>(): Promise<T> => new Promise(() => undefined);
+
+describe("the description of an outage", () => {
+    /** `voters`: as the etcd of the last host lists them. */
+    function described(conditions: readonly (Condition | undefined)[], voters?: readonly string[]): string {
+        const states = conditions.map((condition, index) => ({
+            host: `c${index + 1}`,
+            condition,
+            votersWithoutLeader: index === conditions.length - 1 ? voters : undefined,
+        }));
+        const outage = describeOutage(states);
+        return outage === undefined ? "" : `${outage.what}\n${outage.advice}`;
+    }
+    const ALL = ["c1", "c2", "c3"];
+
+    it("advises starting stopped controllers if that restores quorum, but never one without data", () => {
+        const text = described(["no-data", "stopped", "running"], ALL);
+        assert.match(text, /`systemctl start k0scontroller` on c2\./);
+        assert.doesNotMatch(text, /pulumi-mke restore/);
+    });
+
+    it("does not claim that quorum is lost if only SSH is down", () => {
+        assert.match(described(["unreachable", "unreachable", "stopped"]), /^the state of the cluster is unknown/);
+    });
+
+    it("counts etcd's voters, including those that are not listed", () => {
+        const text = described(["stopped", "running"], [...ALL, "c4", "c5"]);
+        assert.match(text, /needs 3 of its 5 members, and has 2\nBring back at least 1 of c3, c4, c5 .* on c1 as well/);
+    });
+
+    it("does not ask for erased controllers to be brought back", () => {
+        assert.match(described(["blank", "no-data", "running"], ALL), /Too few controllers.*--on HOST`/);
+    });
+
+    it("points at the logs and the peer port if a majority runs", () => {
+        assert.match(described(["unreachable", "running", "running"], ALL), /journalctl.*port 2380/);
+    });
+
+    it("is absent if a login was rejected, unless etcd reports that it has no leader", () => {
+        assert.equal(described([undefined, "unreachable", "stopped"]), "");
+        assert.match(described([undefined, "unreachable", "running"], ALL), /^etcd has lost quorum/);
+    });
+});
+
+describe("an attempt to reach a host that a restore declared gone", () => {
+    it("ends when the run learns of the restore, and is not repeated", async () => {
+        const silent = new SilentHosts();
+        const waiting = unlessLost(silent, "10.0.0.1", never, 1);
+        silent.declareLost(["10.0.0.1"]);
+        await assert.rejects(waiting, LostHostError);
+        await assert.rejects(
+            unlessLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
+            LostHostError,
+        );
+    });
+
+    it("is made again once a machine has responded at that address", async () => {
+        const silent = new SilentHosts();
+        silent.delete("10.0.0.1");
+        silent.declareLost(["10.0.0.1"]);
+        silent.add("10.0.0.1", 0);
+        assert.equal(await unlessLost(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
+    });
+});
+
+describe("the search for the first usable controller", () => {
+    it("does not wait for candidates that hang", async () => {
+        const closed: string[] = [];
+        const inspect = (host: string): Promise<Inspected> =>
+            host === "hangs"
+                ? never()
+                : Promise.resolve({ connection: { close: () => closed.push(host) } as unknown as ClusterConnection });
+        const { connection } = await firstUsable(["hangs", "hangs", "a", "b"], inspect, 1);
+        assert.ok(connection);
+        assert.ok(!closed.includes("a"));
+    });
+});
