@@ -17,6 +17,7 @@ import {
     releaseHost,
     unpackBackup,
 } from "../stages/restore/hosts";
+import { recordLostHosts } from "../stages/restore/record-lost";
 import type { Restoration } from "../stages/restore/restoration";
 import { giveEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
@@ -55,11 +56,13 @@ export const restoreController = pipeline((restoration: Restoration) => [
     runsWorkloads(restoration) && [stopService, step(installRestored, true), startService],
     waitForRestored,
     releaseHost,
+    step(recordLostHosts, restoration.plan.lost.flat()),
 ]);
 
 /** A worker that fails does not stop the others. */
 export const redirectWorkers = pipeline((restoration: Restoration, workers: readonly Machine[]) => {
     const queue = new Queue(PARALLEL_WORKERS);
     const queued = (_: unknown, run: () => Promise<void>): Promise<void> => queue.run(run);
-    return concurrently(...workers.map((worker) => around(queued, on(worker, step(redirectWorker, restoration)))));
+    const steps = [step(recordLostHosts, restoration.plan.lost.flat()), step(redirectWorker, restoration)];
+    return concurrently(...workers.map((worker) => around(queued, on(worker, steps))));
 });

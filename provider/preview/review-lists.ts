@@ -9,7 +9,7 @@ import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { resourceName } from "../state/outputs";
 import { compareGroups, formerOwners, type GroupChange, separateControllers } from "./departures";
-import { changeOfVoters, removalOf } from "./effects";
+import { changeOfVoters, REMOVAL_OF_LOST, removalOf } from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, tooFew } from "./refusals";
 
@@ -95,7 +95,10 @@ export class ListReview {
         ];
     }
 
-    private report({ before, now, departures }: GroupChange): void {
+    private report({ before, now, departures: all }: GroupChange): void {
+        const lost = all.flatMap(({ host }) => (host !== undefined && this.run.silent.isLost(host) ? [host] : []));
+        if (lost.length > 0) this.once(before, `no longer listed: ${shortList(lost, 20)} will be ${REMOVAL_OF_LOST}`);
+        const departures = all.filter(({ host = "" }) => !lost.includes(host));
         const { kind, hosts, isComponent } = before;
         const names = shortList(
             departures.map(({ owner, host }) => host ?? partsOf(owner).name),

@@ -64,7 +64,7 @@ class Review {
         return (line, result) => {
             if (result.replaces.length > 0) {
                 const order = isCascade ? CASCADE : this.orderOf(news, result);
-                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news) })}`;
+                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), isLost: this.run.silent.isLost(old.host) })}`;
             }
             // The engine only asks whether the node must go ahead of a dependency. The node's own diff follows.
             return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;

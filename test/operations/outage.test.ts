@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
+import type { NodeProvider } from "../../provider";
 import { closeAll } from "../../provider/adapters/ssh/pool";
+import { logInto } from "../../provider/basics/log";
 import type { Bag } from "../../provider/model/bag";
 import { HostsFolder, pulumiMke } from "../cli/command";
-import { type Simulation, startSimulation } from "../world/sim";
+import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
-import { checked, programOf } from "../world/sim/program-of";
-import { controller, newRun } from "../world/support/provider";
+import { checked, created, programOf } from "../world/sim/program-of";
+import { publishRelease } from "../world/sim/release";
+import { differences } from "../world/soak/convergence";
+import { controller, newRun, worker } from "../world/support/provider";
 
 const OLD = ["c1", "c2", "c3"];
 const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
@@ -16,6 +20,7 @@ describe("a control plane that is down", function () {
     let sim: Simulation;
     let folder: HostsFolder;
     const addressOf = (name: string): string => sim.find(name).address;
+    const kindOf = (name: string): NodeProvider => (name === "w1" ? worker : controller);
     const login = (): Bag => ({ ...sim.connectionArgs("c1"), dialErrorLimit: 0 });
     const program = (name: string, controllers = OLD): Bag =>
         programOf(sim, name, {
@@ -46,6 +51,7 @@ describe("a control plane that is down", function () {
     });
 
     afterEach(async () => {
+        logInto(undefined);
         nextRun();
         folder.remove();
         await sim.close();
@@ -88,5 +94,59 @@ describe("a control plane that is down", function () {
         for (const name of OLD) sim.find(name).startService();
         await sim.pass(120);
         assert.deepEqual((await controller.update(id, props, inputs)).outs["drift"], []);
+    });
+
+    it("dials the hosts that a restore declared gone only until it has read a worker", async () => {
+        publishRelease(sim, K0S_VERSION);
+        const state = new Map<string, { id: string; outs: Bag }>();
+        for (const name of [...OLD, "w1"]) state.set(name, await created(kindOf(name), program(name)));
+        const [archive = ""] = (
+            await pulumiMke(["backup", hostsFile(), "--to", folder.path, "--unencrypted"])
+        ).stdout.split(" ");
+        for (const name of OLD) sim.find(name).powerOff();
+        const flags = [...OLD.flatMap((name) => ["--gone", addressOf(name)]), "--confirm", sim.cluster.id];
+        const restored = await pulumiMke([
+            "restore",
+            hostsFile(),
+            "--from",
+            archive,
+            "--on",
+            addressOf("c4"),
+            ...flags,
+        ]);
+        assert.equal(restored.code, 0, restored.stderr);
+
+        nextRun();
+        let [dials, log] = [0, ""];
+        logInto({ write: (line: string) => (log += line) });
+        const { network } = sim.world;
+        const route = network.route.bind(network);
+        network.route = (from, address, port) => {
+            if (port === 22 && OLD.map(addressOf).includes(address)) dials += 1;
+            return route(from, address, port);
+        };
+        const refresh = async (name: string): Promise<void> => {
+            const { id, outs } = state.get(name) ?? assert.fail(name);
+            state.set(name, { id, outs: (await kindOf(name).read(id, outs)).props ?? {} });
+        };
+        await refresh("w1");
+        const first = dials;
+        await Promise.all(OLD.map(refresh));
+
+        const successor = await checked(controller, { ...program("c4", ["c4"]), owner: program("c1")["owner"] });
+        await controller.diff("c1", state.get("c1")?.outs ?? {}, successor);
+        assert.match(log, /joins first; then 10.77.0.11 is dropped from the state/);
+        await controller.create(successor);
+        const w1 = state.get("w1") ?? assert.fail();
+        const news = await checked(worker, program("w1", ["c4"]));
+        await worker.diff(w1.id, w1.outs, news);
+        await worker.update(w1.id, w1.outs, news);
+        for (const { id, outs } of OLD.flatMap((name) => state.get(name) ?? [])) await controller.delete(id, outs);
+        assert.equal(dials - first, 0);
+        assert.match(log, /the cluster was restored without 10.77.0.11, 10.77.0.12, 10.77.0.13/);
+        assert.doesNotMatch(log, /firewall|ERASED|make these hosts reachable/);
+        assert.deepEqual(differences(sim, ["c4", "w1"]), []);
+        for (const name of ["c4", "w1"])
+            assert.doesNotMatch(sim.find(name).files.text("/etc/pulumi-mke/node.json") ?? "lost", /lost/);
     });
 });

@@ -138,6 +138,7 @@ async function destroyCluster(round: Round): Promise<void> {
  * fail, this tries those of the node's siblings. They are sent only to a host that shows the stored host key.
  */
 async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
+    if (run.silent.isLost(inputs.host)) return inputs;
     const { hostKey = state.hostKey, ...stored } = inputs.connection;
     if (run.program.roster().place(kindOf(inputs.role), inputs).fate === "kept") return inputs;
     const shared = siblingConnection(inputs, run.program.checkedInputs());

@@ -1,0 +1,20 @@
+import type { Deadline } from "../../basics/deadline";
+import { markerOf } from "../../decide/state/identity";
+import { withLostHosts } from "../../model/lost-hosts";
+import type { Machine } from "../operation";
+import { nothingToDo, stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+
+/** Lets the next `pulumi up --refresh` skip the wait for hosts that were declared gone. */
+export const recordLostHosts = stage(
+    "recording the lost hosts",
+    COMMAND_SECONDS,
+    async ({ target, inputs }: Machine, lost: readonly string[], deadline: Deadline) => {
+        if (lost.length === 0) return nothingToDo("no host was declared gone");
+        const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
+        const marker = markerOf(await target.probe(paths, deadline));
+        if (marker === undefined) return nothingToDo("no resource owns the host");
+        await target.writeMarker(withLostHosts(marker, lost), deadline);
+        return undefined;
+    },
+);
