@@ -65,8 +65,10 @@ function requireValid(options: Readonly<Record<string, unknown>>): void {
     if (what !== undefined) throw new InputError({ stage: "restore", what });
 }
 
-function describePlan({ backup, plan, externalAddress }: RestorePreview, now: number): string[] {
+function describePlan({ backup, plan }: RestorePreview, now: number): string[] {
     const { target, fence, workers, lost, progress, version } = plan;
+    const { revertedWorkers, resetWorkers, blankWorkers } = plan;
+    const { externalHost } = plan.settings;
     const { host, files, k0s } = target.inputs;
     const taken = new Date(backup.takenAt).toISOString().replace(/\.\d+/, "");
     const hostsOf = (nodes: typeof fence): string => nodes.map(({ inputs }) => inputs.host).join(", ");
@@ -79,14 +81,19 @@ function describePlan({ backup, plan, externalAddress }: RestorePreview, now: nu
             "Delete the objects of the other controllers and of the hosts that are gone, and all locks.",
         workers.length > 0 &&
             `Restart k0s on the workers ${hostsOf(workers)} with the new controller. Their volumes are not touched.`,
+        revertedWorkers.length > 0 && `Before that restart, install k0s ${version} on ${hostsOf(revertedWorkers)}.`,
+        resetWorkers.length > 0 &&
+            `RESET the workers ${hostsOf(resetWorkers)}, which run another minor version of k0s. Their pods stop until ` +
+                "`pulumi up` joins them again. emptyDir volumes and images are erased; persistent volumes are kept.",
+        blankWorkers.length > 0 && `Delete the Nodes of ${hostsOf(blankWorkers)}, which no longer have k0s.`,
     ];
     const bundles = backup.omittedBundles.filter((path) => !(path in files));
     const warnings = [
         ...plan.warnings,
         bundles.length > 0 &&
             `the backup omits ${bundles.join(", ")}. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\``,
-        externalAddress !== undefined &&
-            `${externalAddress} (spec.api.externalAddress) must lead to ${host} before you confirm`,
+        externalHost !== undefined &&
+            `${externalHost} (spec.api.externalAddress) must lead to ${host} before you confirm`,
         k0s.version === undefined &&
             `if the program's \`k0s.version\` is not ${version}, set it to that before \`pulumi up\``,
     ];

@@ -34,7 +34,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     run: ["state"],
     "hosts-file": ["inputs", "adapters"],
     inspect: ["operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run", "hosts-file"],
-    restore: ["pipelines", "stages", "decide", "cluster", "adapters", "lock"],
+    restore: ["operations", "pipelines", "stages", "decide", "cluster", "adapters", "lock"],
     preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
     operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };

@@ -30,9 +30,21 @@ export interface BackupFacts {
     /** undefined for an archive without a manifest, unless the snapshot shows exactly one version. */
     readonly k0sVersion: string | undefined;
     readonly members: readonly BackedUpMember[];
+    readonly nodeNames: readonly string[];
     readonly mke: boolean;
     /** Paths of the image bundles that the archive lists instead of containing them. */
     readonly omittedBundles: readonly string[];
+}
+
+/** What the restored cluster will run with: the backup's settings, with the inputs over them. */
+export interface RestoredSettings {
+    /** The restored controller's k0s.yaml, parsed. */
+    readonly config: unknown;
+    readonly apiAccess: "external" | "node-local" | "controllers";
+    /** Host of `spec.api.externalAddress`. */
+    readonly externalHost: string | undefined;
+    /** The same in the backup, which the workers still use. */
+    readonly formerExternalHost: string | undefined;
 }
 
 export interface BackedUpMember {

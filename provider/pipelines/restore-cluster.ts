@@ -1,12 +1,13 @@
 import { Queue } from "../basics/queue";
-import { labelSelinux } from "../stages/files/label-selinux";
+import type { ProbedNode } from "../decide/plans/plan-restore";
+import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { stageFirstBinary } from "../stages/files/stage-binary";
 import { giveOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
 import { type Machine, runsWorkloads } from "../stages/operation";
-import { deleteStaleObjects, redirectWorker, waitForApiAddress, waitForRestored } from "../stages/restore/cluster";
+import { deleteStaleObjects, waitForApiAddress, waitForRestored } from "../stages/restore/cluster";
 import {
     checkArchivedFiles,
     installRestored,
@@ -17,12 +18,14 @@ import {
     releaseHost,
     unpackBackup,
 } from "../stages/restore/hosts";
+import { takeStagedBinary } from "../stages/restore/binary";
 import { recordLostHosts } from "../stages/restore/record-lost";
 import type { Restoration } from "../stages/restore/restoration";
+import { deleteWorkerNode, redirectWorker, stageRevert } from "../stages/restore/workers";
 import { giveEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
-import { around, concurrently, on, pipeline, step } from "./pipeline";
+import { around, concurrently, on, pipeline, step, type Steps } from "./pipeline";
 
 const PARALLEL_WORKERS = 20;
 
@@ -36,6 +39,7 @@ export const prepareTarget = pipeline(({ plan }: Restoration) => [
     runBeforeAdd,
     recordRestore,
     putFiles,
+    step(takeStagedBinary, plan.version),
     step(stageFirstBinary, plan.version),
 ]);
 
@@ -60,9 +64,22 @@ export const restoreController = pipeline((restoration: Restoration) => [
 ]);
 
 /** A worker that fails does not stop the others. */
-export const redirectWorkers = pipeline((restoration: Restoration, workers: readonly Machine[]) => {
+export const restoreWorkers = pipeline((restoration: Restoration, machineFor: (node: ProbedNode) => Machine) => {
+    const { workers, revertedWorkers, resetWorkers, blankWorkers } = restoration.plan;
     const queue = new Queue(PARALLEL_WORKERS);
     const queued = (_: unknown, run: () => Promise<void>): Promise<void> => queue.run(run);
-    const steps = [step(recordLostHosts, restoration.plan.lost.flat()), step(redirectWorker, restoration)];
-    return concurrently(...workers.map((worker) => around(queued, on(worker, steps))));
+    const stepsFor = (node: ProbedNode): Steps<Machine> =>
+        workers.includes(node)
+            ? [
+                  revertedWorkers.includes(node) && step(stageRevert, restoration),
+                  step(redirectWorker, restoration),
+                  revertedWorkers.includes(node) && relabelSelinux,
+              ]
+            : [
+                  resetWorkers.includes(node) && [stopService, resetHost, cleanFolders],
+                  step(deleteWorkerNode, node, restoration),
+              ];
+    const record = step(recordLostHosts, restoration.plan.lost.flat());
+    const all = [...workers, ...resetWorkers, ...blankWorkers];
+    return concurrently(...all.map((node) => around(queued, on(machineFor(node), [record, stepsFor(node)]))));
 });

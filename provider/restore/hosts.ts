@@ -2,7 +2,6 @@
 import type { Archive } from "../adapters/backup/archive";
 import { defined } from "../basics/defined";
 import { InputError } from "../basics/errors";
-import { withDirectories } from "../decide/host/layout";
 import { shareAddress } from "../model/addresses";
 import { flagValue, nodeIps } from "../model/flags";
 import type { Directories } from "../model/host";
@@ -23,6 +22,8 @@ export interface StackNode {
 export interface ListedHost {
     readonly inputs: NodeInputs;
     readonly addresses: readonly string[];
+    /** From the state or the backup. They apply only if neither the inputs nor the host's own k0s name others. */
+    readonly directories: Directories | undefined;
 }
 
 export interface RestoreHosts {
@@ -50,11 +51,13 @@ export function restoreHosts(
     const kubeletRootDir = flagValue(archive.flags, "--kubelet-root-dir");
     const archived = dataDir === undefined ? undefined : { dataDir, kubeletRootDir };
     const listed = known.map(({ inputs, state }): ListedHost => ({
-        inputs: withDirectories(inputs, state?.directories ?? (inputs.role === "worker" ? undefined : archived)),
+        inputs: inputs.role === "worker" ? { ...inputs, k0s: sourceFor(inputs.k0s, archive) } : inputs,
+        directories: state?.directories ?? (inputs.role === "worker" ? undefined : archived),
         addresses: [...new Set([inputs.host, ...nodeIps(inputs), state?.peerAddress ?? inputs.host])],
     }));
     const like = (host: string, connection: NodeInputs["connection"]): ListedHost => ({
-        inputs: { ...withoutIdentity(withDirectories(model.inputs, archived)), host, connection },
+        inputs: { ...withoutIdentity(model.inputs), host, connection },
+        directories: archived,
         addresses: [host],
     });
     for (const { host, connection } of known.flatMap(({ inputs }) => inputs.cluster.controllers))

@@ -1,23 +1,28 @@
 /** Restores a backup as a cluster of one controller (safety.md 33). It is never part of a resource, which could replay it. */
 import { type Archive, readArchive } from "../adapters/backup/archive";
-import { machineOf } from "../adapters/host/machine";
-import { externalHostOf } from "../adapters/k0s/api-address";
+import { restoredSettings } from "../adapters/backup/settings";
 import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
 import { newHosts } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
 import { prefixedLog } from "../basics/log";
 import type { OpenHost } from "../cluster/shared-controller";
-import { planRestore, type ProbedNode, type RestorePlan, restoreToken } from "../decide/plans/plan-restore";
+import { planRestore, type ProbedNode, type RestorePlan } from "../decide/plans/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
+import { restoreToken } from "../decide/plans/restore-hosts";
 import { MARKER_AS_LOCK } from "../lock/no-lock";
-import { kindOf } from "../model/inputs";
 import type { BackupFacts } from "../model/restore";
-import { fenceController, prepareTarget, redirectWorkers, restoreController } from "../pipelines/restore-cluster";
-import { type Machine, newProgress } from "../stages/operation";
+import { machineOn } from "../operations/reconcile/target";
+import { fenceController, prepareTarget, restoreController, restoreWorkers } from "../pipelines/restore-cluster";
+import type { Machine } from "../stages/operation";
+import { stageBesideRunning } from "../stages/restore/binary";
 import { claimHost } from "../stages/restore/hosts";
 import type { Restoration } from "../stages/restore/restoration";
+import { requireResettable } from "../stages/service/reset-scope";
 import { type StackNode, restoreHosts } from "./hosts";
+import { refuseLocalSources } from "./sources";
 import { survey } from "./survey";
+
+const UNCHANGED = "Nothing was changed.";
 
 export interface RestoreRequest {
     readonly nodes: readonly StackNode[];
@@ -36,8 +41,6 @@ export interface RestoreRequest {
 export interface RestorePreview {
     readonly backup: BackupFacts;
     readonly plan: RestorePlan;
-    /** `spec.api.externalAddress`, which the user has to point at the restored controller. */
-    readonly externalAddress: string | undefined;
 }
 
 /** `show` receives the plan before the first change. A refusal is a `RefusedError`. */
@@ -45,27 +48,50 @@ export async function restore(request: RestoreRequest, show: (preview: RestorePr
     const { gone, k0sVersion, confirm } = request;
     const archive = await readArchive(request.from, request.passphrase);
     const hosts = restoreHosts(request.nodes, request.on, archive, request.k0sBinary);
+    const settings = restoredSettings(archive, hosts.target.inputs);
     const { openHost, closeAll } = newHosts();
     const decide = async (outcome: string): Promise<RestorePlan> => {
         const plan =
             refuseRequest(request, archive) ??
-            planRestore({ ...(await survey(hosts, archive, openHost)), gone, k0sVersion, archived: archive });
-        if (!isRefusal(plan)) return plan;
-        const { what, evidence, advice = "" } = plan;
-        throw new RefusedError({
-            stage: "planning the restore",
-            what,
-            output: evidence.join("\n"),
-            advice: `${outcome} ${advice}`.trim(),
-        });
+            planRestore({
+                ...(await survey(hosts, archive, openHost)),
+                gone,
+                k0sVersion,
+                flags: archive.flags,
+                settings,
+            });
+        if (isRefusal(plan)) throw refusedRestore(plan, outcome);
+        return plan;
     };
     try {
-        const plan = await decide("Nothing was changed.");
-        show({ backup: archive.facts, plan, externalAddress: externalHostOf(archive.config) });
+        const plan = await decide(UNCHANGED);
+        const refusal = await refuseLocalSources(plan, request.k0sBinary !== undefined);
+        if (refusal !== undefined) throw refusedRestore(refusal, UNCHANGED);
+        for (const node of plan.fence) await requireResettable(survivorOf(node, openHost));
+        for (const node of plan.resetWorkers) await requireResettable(workerOf(node, openHost));
+        show({ backup: archive.facts, plan });
         if (confirm !== undefined) await apply(plan, () => decide("The restore has not finished."), archive, openHost);
     } finally {
         closeAll();
     }
+}
+
+function refusedRestore({ what, evidence, advice = "" }: Refusal, outcome: string): RefusedError {
+    const output = evidence.join("\n");
+    return new RefusedError({ stage: "planning the restore", what, output, advice: `${outcome} ${advice}`.trim() });
+}
+
+function machineOf({ inputs, host }: ProbedNode, openHost: OpenHost): Machine {
+    return { ...machineOn(openHost(inputs.host, inputs.connection), inputs, host), log: prefixedLog(inputs.host) };
+}
+
+/** As on a last controller, a reset preserves the encryption key: the kept etcd data may need it. */
+function survivorOf(node: ProbedNode, openHost: OpenHost): Machine {
+    return { ...machineOf(node, openHost), kind: "controller", isLastController: true };
+}
+
+function workerOf(node: ProbedNode, openHost: OpenHost): Machine {
+    return { ...machineOf(node, openHost), kind: "worker" };
 }
 
 function refuseRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
@@ -89,16 +115,8 @@ async function apply(
     archive: Archive,
     openHost: OpenHost,
 ): Promise<void> {
-    const machineFor = ({ inputs, host }: ProbedNode): Machine => ({
-        kind: kindOf(inputs.role),
-        inputs,
-        log: prefixedLog(inputs.host),
-        progress: newProgress(),
-        target: openHost(inputs.host, inputs.connection).onMachine(machineOf(host)),
-        hostFacts: host,
-    });
     const restorationFor = (plan: RestorePlan): Restoration => ({
-        ...machineFor(plan.target),
+        ...machineOf(plan.target, openHost),
         ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
         token: restoreToken(archive.facts),
         begunBefore: true,
@@ -106,16 +124,16 @@ async function apply(
         cluster: { config: archive.config, helperFacts: archive.facts },
     });
     const fence = async (nodes: readonly ProbedNode[]): Promise<void> => {
-        // As on a last controller, the encryption key is preserved: the kept etcd data may need it.
-        for (const node of nodes)
-            await fenceController({ ...machineFor(node), kind: "controller", isLastController: true });
+        for (const node of nodes) await fenceController(survivorOf(node, openHost));
     };
 
     let plan = first;
     if (plan.progress !== "serving") {
         // Of two concurrent restores, at least one sees the other's claim when it decides again.
-        for (const node of [...plan.fence, ...plan.workers]) await claimHost(machineFor(node), restorationFor(plan));
+        for (const node of [...plan.fence, ...plan.workers, ...plan.resetWorkers])
+            await claimHost(machineOf(node, openHost), restorationFor(plan));
         if (plan.fence.includes(plan.target)) {
+            await stageBesideRunning(machineOf(plan.target, openHost), plan.version);
             await fence((await decide()).fence);
             plan = await decide();
         }
@@ -125,5 +143,5 @@ async function apply(
     await fence(plan.fence);
     const restoration = restorationFor(plan);
     if (plan.progress !== "serving") await restoreController(restoration);
-    await redirectWorkers(restoration, plan.workers.map(machineFor));
+    await restoreWorkers(restoration, (node) => workerOf(node, openHost));
 }

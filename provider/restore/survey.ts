@@ -1,29 +1,29 @@
 /** Gathers the facts for `planRestore`. Changes nothing. */
 import { posix } from "node:path";
 import type { Archive } from "../adapters/backup/archive";
+import type { Etcd } from "../adapters/etcd";
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { machineOf } from "../adapters/host/machine";
 import { apiPortOf } from "../adapters/k0s/api-address";
 import { PORTS } from "../adapters/k0s/paths";
-import { Deadline } from "../basics/deadline";
-import { defined } from "../basics/defined";
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { optional } from "../basics/optional";
 import { Queue } from "../basics/queue";
 import { hostOf } from "../cluster/cluster-view";
 import type { OpenHost } from "../cluster/shared-controller";
-import { runningDirectories } from "../decide/host/directories";
-import { inputsOnHost, withDirectories, withInstallPath } from "../decide/host/layout";
-import { isProbed, lostControllers, type RestoreSituation, type SurveyedNode } from "../decide/plans/plan-restore";
+import { inputsOnHost } from "../decide/host/layout";
+import { isProbed, lostControllers } from "../decide/plans/restore-hosts";
+import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/plans/restore-types";
 import { addressesOf, isSameMachine } from "../model/addresses";
 import type { HostFacts } from "../model/host";
-import type { NodeInputs } from "../model/inputs";
 import { CLAIMS_DIRECTORY } from "../model/restore";
+import { isPortClosed } from "../operations/reconcile/probe-etcd";
+import { briefSeconds, probeTarget } from "../operations/reconcile/target";
 import { commandDeadline } from "../stages/timing";
 import type { ListedHost, RestoreHosts } from "./hosts";
 
 const PARALLEL_HOSTS = 64;
-const PROBE_SECONDS = 20;
 /** Longer than an election and etcd's own request timeout. */
 const QUORUM_MILLISECONDS = 10_000;
 
@@ -61,19 +61,27 @@ export async function survey(
 }
 
 async function surveyHost(
-    { inputs, addresses }: ListedHost,
+    { inputs, addresses, directories }: ListedHost,
     clusterId: string,
     openHost: OpenHost,
 ): Promise<SurveyedNode> {
+    // The host key in the state does not bind: a lost machine may have been reinstalled at its address.
     const view = openHost(inputs.host, inputs.connection);
     let host: HostFacts;
     try {
-        host = await probe(view, inputs);
+        host = await probeTarget(view, { inputs, state: { directories } }, briefSeconds(inputs));
     } catch (error) {
         if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
-        return { inputs, addresses, host: undefined, failure: reasonOf(error), hasQuorum: false, knows: [] };
+        return {
+            inputs,
+            addresses,
+            host: undefined,
+            failure: reasonOf(error),
+            etcd: { unknown: "the host is unreachable" },
+            knows: [],
+        };
     }
-    const [claims, { hasQuorum, members }] = await Promise.all([
+    const [claims, { etcd, members }] = await Promise.all([
         view.onMachine(machineOf(host)).material.list(`${CLAIMS_DIRECTORY}/${clusterId}`, commandDeadline()),
         askEtcd(view, host),
     ]);
@@ -81,40 +89,30 @@ async function surveyHost(
         inputs: inputsOnHost(inputs, host),
         addresses: [...new Set([...addresses, ...addressesOf(host)])],
         host,
-        hasQuorum,
+        etcd,
         knows: [...members, ...claims.map((path) => posix.basename(path)).filter((name) => !name.startsWith("."))],
     };
 }
 
-/** Probes again if the host's service uses other directories than the inputs. */
-async function probe(view: HostView, inputs: NodeInputs): Promise<HostFacts> {
-    const at = ({ dataDir, kubeletRootDir, k0s }: NodeInputs): Promise<HostFacts> =>
-        view.probe(
-            { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) },
-            Deadline.afterSeconds(PROBE_SECONDS),
-        );
-    const first = await at(inputs);
-    const found = withInstallPath(withDirectories(inputs, runningDirectories(first)), first);
-    const isSame =
-        found.dataDir === inputs.dataDir && found.kubeletRootDir === inputs.kubeletRootDir && found.k0s === inputs.k0s;
-    return isSame ? first : at(found);
-}
-
-async function askEtcd(view: HostView, { data }: HostFacts): Promise<{ hasQuorum: boolean; members: string[] }> {
-    const found = { hasQuorum: false, members: [] as string[] };
-    if (!data.pki) return found;
+/** The certificates for etcd are in the directory that was probed. */
+async function askEtcd(view: HostView, { data }: HostFacts): Promise<{ etcd: EtcdState; members: string[] }> {
+    let members: string[] = [];
+    if (!data.pki) return { etcd: { unknown: `${data.dir}/pki is missing` }, members };
+    let client: Etcd | undefined;
     try {
-        const etcd = await connectEtcd(view, data.dir, commandDeadline(), { timeout: QUORUM_MILLISECONDS });
-        try {
-            const { members } = await etcd.members({ linearizable: false });
-            found.members = members.flatMap(({ peerUrls }) => peerUrls.map(hostOf));
-            await etcd.members();
-            found.hasQuorum = true;
-        } finally {
-            etcd.close();
-        }
+        client = await connectEtcd(view, data.dir, commandDeadline(), { timeout: QUORUM_MILLISECONDS });
+        const listed = await client.members({ linearizable: false });
+        members = listed.members.flatMap(({ peerUrls }) => peerUrls.map(hostOf));
+        if ((await optional(client.members())) !== undefined) return { etcd: "quorum", members };
+        const { leaderId } = await client.status();
+        return {
+            etcd: leaderId === undefined ? "no-quorum" : { unknown: "it has a leader, but serves no reads" },
+            members,
+        };
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
+        return { etcd: (await isPortClosed(view)) ? "no-quorum" : { unknown: reasonOf(error) }, members };
+    } finally {
+        client?.close();
     }
-    return found;
 }

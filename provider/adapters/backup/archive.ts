@@ -22,6 +22,8 @@ export interface Archive {
     readonly facts: BackupFacts;
     /** The backed-up controller's k0s.yaml, parsed. */
     readonly config: unknown;
+    /** The ClusterConfig object, which overrides the cluster-wide part of k0s.yaml under `--enable-dynamic-config`. */
+    readonly dynamicConfig: unknown;
     /** The flags of its service; none in an archive that `k0s backup` wrote by itself. */
     readonly flags: readonly string[];
     /** The files that k0s.yaml refers to and their directories, by absolute path, outer ones first. */
@@ -72,7 +74,7 @@ function archiveOf(entries: readonly Entry[]): Archive {
         throw new Error("it has a path outside its root");
 
     const textOf = (path: string): string => contentOf(path).toString();
-    const { k0sVersions, ...snapshot } = readSnapshot(contentOf(SNAPSHOT));
+    const { k0sVersions, dynamicConfig, ...snapshot } = readSnapshot(contentOf(SNAPSHOT));
     const manifest = manifestIn(textOf("pulumi-mke/manifest.json"));
     const clusterId = snapshot.clusterId ?? manifest?.clusterId;
     if (clusterId === undefined) throw new Error("it has no manifest, and its kube-system namespace cannot be read");
@@ -94,6 +96,7 @@ function archiveOf(entries: readonly Entry[]): Archive {
             omittedBundles: textOf("pulumi-mke/image-bundles").match(/(?<=^\S+ \S+ \S+ ).+$/gm) ?? [],
         },
         config: parsed(CONFIG, () => parseK0sYaml(textOf(CONFIG))),
+        dynamicConfig,
         flags: args?.slice(1) ?? [],
         files: below(FILES).map((entry) => ({ ...entry, path: `/${entry.path.slice(FILES.length)}` })),
         bundles: below("images/").filter(({ content }) => content !== undefined),

@@ -14,6 +14,8 @@ const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 
 const KUBE_SYSTEM = "/registry/namespaces/kube-system";
 const CONTROL_NODES = "/registry/autopilot.k0sproject.io/controlnodes/";
+const NODES = "/registry/minions/";
+const DYNAMIC_CONFIG = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
 const MKE_CRD = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com";
 
 export interface SnapshotFacts {
@@ -24,6 +26,9 @@ export interface SnapshotFacts {
     /** The distinct versions that the controllers had reported. */
     readonly k0sVersions: readonly string[];
     readonly members: readonly BackedUpMember[];
+    readonly nodeNames: readonly string[];
+    /** k0s's ClusterConfig object; undefined if it is absent or encrypted. */
+    readonly dynamicConfig: unknown;
     readonly mke: boolean;
 }
 
@@ -32,13 +37,21 @@ export function readSnapshot(snapshot: Buffer): SnapshotFacts {
     const checksum = snapshot.subarray(-CHECKSUM);
     if (!sha256(databaseOf(snapshot)).equals(checksum)) throw new Error("the etcd snapshot fails its checksum");
     const bolt = new Bolt(databaseOf(snapshot));
-    const objects = latest(bolt, (key) => key === KUBE_SYSTEM || key === MKE_CRD || key.startsWith(CONTROL_NODES));
+    const objects = latest(
+        bolt,
+        (key) =>
+            [KUBE_SYSTEM, MKE_CRD, DYNAMIC_CONFIG].includes(key) ||
+            key.startsWith(CONTROL_NODES) ||
+            key.startsWith(NODES),
+    );
     const versions = [...objects].flatMap(([key, value]) => (key.startsWith(CONTROL_NODES) ? versionIn(value) : []));
     return {
         id: checksum.toString("hex"),
         clusterId: uidOf(objects.get(KUBE_SYSTEM)),
         k0sVersions: [...new Set(versions)],
         members: [...bolt.pairs("members")].map(memberOf),
+        nodeNames: [...objects.keys()].filter((key) => key.startsWith(NODES)).map((key) => key.slice(NODES.length)),
+        dynamicConfig: customObjectIn(objects.get(DYNAMIC_CONFIG)),
         mke: objects.has(MKE_CRD),
     };
 }
@@ -96,9 +109,13 @@ function uidOf(object: Buffer | undefined): string | undefined {
 }
 
 /** Custom objects are stored as JSON, unless they are encrypted. */
+function customObjectIn(value: Buffer | undefined): unknown {
+    const text = value?.toString() ?? "";
+    return text.startsWith("{") ? JSON.parse(text) : undefined;
+}
+
 function versionIn(controlNode: Buffer): string[] {
-    if (!controlNode.toString().startsWith("{")) return [];
-    const { k0sVersion } = bagOf(bagOf(JSON.parse(controlNode.toString()))["status"]);
+    const { k0sVersion } = bagOf(bagOf(customObjectIn(controlNode))["status"]);
     return typeof k0sVersion === "string" ? [k0sVersion] : [];
 }
 

@@ -1,32 +1,30 @@
 /** Whether a backup may be restored on a host, and what that does to the other hosts (safety.md 33). */
 import { addressesOf, shareAddress } from "../../model/addresses";
-import type { HostFacts } from "../../model/host";
-import { minorsBehind, unsupportedVersion } from "../../model/k0s-version";
-import { type BackupFacts, isRestored } from "../../model/restore";
+import { unsupportedVersion } from "../../model/k0s-version";
+import { isRestored } from "../../model/restore";
+import { refuseOtherDirectories, refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { nodeNameOf, peerAddressOf } from "../host/names";
-import { isController, markerOf, whichCluster } from "../state/identity";
-import { isStarting } from "../state/scenario";
+import { markerOf, whichCluster } from "../state/identity";
 import { holdsK0s } from "./bootstrap";
 import { refuseUnfitHost } from "./future-joins";
 import { checkGuards } from "./guards";
-import { majority } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
+import { isOfCluster, isProbed, isResumed, lostControllers, survivors } from "./restore-hosts";
+import { refuseServing, refuseUnfenceable, refuseUnfenced, survivorWarnings } from "./restore-quorum";
 import type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
+import { planWorkers, unreachableWorkers, workerWarnings } from "./restore-workers";
 
 export type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode };
 
-/** The marker's token on the target. */
-export function restoreToken({ id }: BackupFacts): string {
-    return `restore-${id.slice(0, 32)}`;
-}
-
 export function planRestore(situation: RestoreSituation): RestorePlan | Refusal {
-    const { backup, target, others, gone } = situation;
+    const { backup, target, others, gone, settings } = situation;
     const version = backup.k0sVersion ?? situation.k0sVersion;
     const refusal =
         refuseBackup(situation, version) ??
+        refuseDirectories(situation) ??
         refuseForeign(situation) ??
         refuseServing(situation) ??
+        refuseUnfenceable(situation) ??
         refuseUnfenced(situation) ??
         [target, ...others].map(({ host }) => checkGuards({ host })).find((one) => one !== undefined) ??
         refuseUnfit(situation, version ?? "");
@@ -34,91 +32,78 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
     const peer = peerAddressOf(target.host, target.inputs);
     if (!peer.ok) return { ...refuse(peer.why, []), advice: "List the host in the file, with its `privateAddress`." };
 
-    const fence = survivors(situation);
-    const workers = others.filter(isProbed).filter(({ host }) => isWorkerOf(host, backup));
-    const canRejoin = ({ host }: ProbedNode): boolean => minorsBehind(host.binary?.version ?? "", version ?? "") === 0;
-    const goneWorkers = others.filter((node) => node.inputs.role === "worker" && !isProbed(node));
-    const unlisted = gone.filter(
-        (address) => ![target, ...others].some((node) => shareAddress(node.addresses, [address])),
-    );
-    const lost = [
-        ...lostControllers(situation),
-        ...goneWorkers.map(({ addresses }) => addresses).filter((addresses) => shareAddress(addresses, gone)),
-    ];
-    return {
+    const workers = planWorkers(situation, version ?? "");
+    const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) => shareAddress(addresses, gone));
+    const lost = [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
+    const known = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
+    const unknown = gone.filter((address) => !shareAddress([address], known));
+    const plan: RestorePlan = {
         kind: "restore",
         target,
         progress: progressOf(situation),
         version: version ?? "",
         nodeName: nodeNameOf(target.host, target.inputs),
         peerAddress: peer.address,
-        fence,
-        workers: workers.filter(canRejoin),
-        lost: [...lost, ...unlisted.filter((one) => !shareAddress([one], lost.flat())).map((one) => [one])],
+        settings,
+        fence: survivors(situation),
+        ...workers,
+        lost: [...lost, ...unknown.map((address) => [address])],
         warnings: [
             ...survivorWarnings(situation),
-            ...goneWorkers
-                .filter(({ addresses }) => !shareAddress(addresses, gone))
-                .map(({ inputs, failure }) => `worker ${inputs.host} is not redirected: ${failure}`),
-            ...workers
-                .filter((node) => !canRejoin(node))
-                .map(
-                    ({ inputs }) =>
-                        `worker ${inputs.host} is not redirected: it does not run the backup's minor version of k0s`,
-                ),
+            ...workerWarnings(situation, workers),
+            ...unknown.map(
+                (address) =>
+                    `--gone ${address} is neither a listed host nor a known controller. Check it: a Node with this address is deleted`,
+            ),
         ],
     };
+    return refuseResets(plan) ?? refuseLostExternalAddress(plan, situation) ?? plan;
 }
 
-/** The addresses of each controller that the file, the backup or a survivor knows, and that cannot be probed. */
-export function lostControllers({
-    backup,
-    target,
-    others,
-}: Pick<RestoreSituation, "backup" | "target" | "others">): (readonly string[])[] {
-    const nodes = [target, ...others];
-    const known = new Set([...backup.members.map(({ address }) => address), ...nodes.flatMap(({ knows }) => knows)]);
-    const isMember = ({ inputs, addresses }: SurveyedNode): boolean =>
-        inputs.role !== "worker" || shareAddress(addresses, [...known]);
-    const listed = nodes.flatMap(({ addresses }) => addresses);
-    return [
-        ...others.filter((node) => !isProbed(node) && isMember(node)).map(({ addresses }) => addresses),
-        ...[...known].filter((address) => !shareAddress([address], listed)).map((address) => [address]),
+/** A probe of the wrong directory finds neither the CA nor etcd's data, so a living controller would look blank. */
+function refuseDirectories({ target, others }: RestoreSituation): Refusal | undefined {
+    const advice = "Correct or remove `dataDir` and `kubeletRootDir` of these hosts in the file.";
+    const evidence = [target, ...others.filter(isProbed)].flatMap(({ inputs: { role, host: address }, host }) =>
+        (refuseOtherDirectories({ role, host })?.evidence ?? []).map((line) => `${address}: ${line}`),
+    );
+    if (evidence.length === 0) return undefined;
+    return { ...refuse("the directories that k0s uses differ from the file", evidence), advice };
+}
+
+function refuseResets({ fence, resetWorkers }: RestorePlan): Refusal | undefined {
+    for (const { inputs, host } of [...fence, ...resetWorkers]) {
+        const refusal = refuseUnconfirmedKubeletRoot(host);
+        if (refusal !== undefined) return { ...refusal, what: `${inputs.host}: ${refusal.what}` };
+    }
+    return undefined;
+}
+
+/** A survivor's other addresses do not count: one of them may be a virtual IP, which moves to the restored controller. */
+function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituation): Refusal | undefined {
+    const { settings, lost, fence, target, peerAddress } = plan;
+    const { externalHost } = settings;
+    const former = [
+        ...lost.flat(),
+        ...fence.map(({ inputs }) => inputs.host),
+        ...backup.members.map(({ address }) => address),
     ];
-}
-
-export function isProbed(node: SurveyedNode): node is ProbedNode {
-    return node.host !== undefined;
-}
-
-/** An interrupted reset may have deleted the CA; it deletes the marker last. */
-export function isOfCluster(host: HostFacts, backup: BackupFacts): boolean {
-    const identity = whichCluster(host, backup);
-    return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
-}
-
-function isWorkerOf(host: HostFacts, backup: BackupFacts): boolean {
-    return !isController(host) && host.units.worker !== undefined && host.data.kubeletConf && isOfCluster(host, backup);
-}
-
-function isResumed({ target, backup }: RestoreSituation): boolean {
-    return markerOf(target.host)?.token === restoreToken(backup);
+    if (externalHost === undefined || !shareAddress([externalHost], former)) return undefined;
+    if (shareAddress([externalHost], target.addresses)) return undefined;
+    return {
+        ...refuse(
+            `spec.api.externalAddress is ${externalHost}, a controller that the restored cluster will not have`,
+            [],
+        ),
+        advice:
+            `List ${target.inputs.host} in a hosts file with \`k0sConfig.spec.api.externalAddress\` set to a load balancer or to ` +
+            `${peerAddress}, and set the same in the program. Or give the host the address ${externalHost}.`,
+    };
 }
 
 function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
     const { target, backup } = situation;
     if (!isResumed(situation) || !target.host.data.etcdDatabase) return "none";
     return isRestored(target.host, backup.clusterId) ? "serving" : "unpacked";
-}
-
-function survivors(situation: RestoreSituation): ProbedNode[] {
-    const { target, others, backup } = situation;
-    const wasController = (host: HostFacts): boolean =>
-        isController(host) ||
-        (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));
-    return [...(isResumed(situation) ? [] : [target]), ...others.filter(isProbed)].filter(
-        ({ host }) => isOfCluster(host, backup) && wasController(host),
-    );
 }
 
 function refuseBackup({ backup, k0sVersion }: RestoreSituation, version: string | undefined): Refusal | undefined {
@@ -163,72 +148,12 @@ function refuseForeign(situation: RestoreSituation): Refusal | undefined {
 
 /** A survivor has run this k0s before, and an interrupted restore has passed these checks. */
 function refuseUnfit(
-    { target: { host, inputs }, backup, archived }: RestoreSituation,
+    { target: { host, inputs }, backup, flags, settings }: RestoreSituation,
     version: string,
 ): Refusal | undefined {
     if (isOfCluster(host, backup)) return undefined;
-    const installFlags = [...archived.flags, ...inputs.installFlags];
-    return refuseUnfitHost({ host, inputs: { ...inputs, installFlags } }, version, archived.config);
-}
-
-function refuseServing(situation: RestoreSituation): Refusal | undefined {
-    const all = survivors(situation);
-    const serving = all.filter(({ hasQuorum }) => hasQuorum).map(({ inputs }) => inputs.host);
-    const advice =
-        "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
-        "`systemctl stop k0scontroller` on every controller.";
-    if (serving.length > 0) return { ...refuse(`etcd has quorum on ${serving.join(", ")}`, []), advice };
-    // They may be in an election, or etcd may be too slow to respond.
-    const running = all.filter(
-        ({ host: { data, units } }) =>
-            data.etcdDatabase && units.controller !== undefined && isStarting(units.controller),
-    );
-    if (running.length < quorumOf(situation)) return undefined;
-    const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${running.map(({ inputs }) => inputs.host).join(", ")}`;
-    return { ...refuse(what, []), advice: `Check \`journalctl -u k0scontroller\` on them. ${advice}` };
-}
-
-/** The cluster may have grown or shrunk since the backup, so every controller that is known counts. */
-function quorumOf(situation: RestoreSituation): number {
-    return majority(survivors(situation).length + lostControllers(situation).length);
-}
-
-function refuseUnfenced(situation: RestoreSituation): Refusal | undefined {
-    const { gone, listening, others } = situation;
-    if (listening.length > 0) {
-        const advice =
-            "Power the machine off, or make it reachable by SSH and list it in the file, so that it can be fenced.";
-        return {
-            ...refuse(`a controller that cannot be fenced is still running at ${listening.join(", ")}`, []),
-            advice,
-        };
-    }
-    const unfenced = lostControllers(situation).filter((addresses) => !shareAddress(addresses, gone));
-    if (unfenced.length === 0) return undefined;
-    const why = (address: string): string =>
-        others.find(({ inputs }) => inputs.host === address)?.failure ??
-        "it is, or was, a controller, and the file does not list it";
-    const hosts = unfenced.map(([address = ""]) => address);
-    return {
-        ...refuse(
-            "controllers that cannot be fenced could serve a second cluster with the same keys",
-            hosts.map((one) => `${one}: ${why(one)}`),
-        ),
-        advice:
-            "List them in the file and make them reachable. If they will never start again with their disks, add " +
-            `\`${hosts.map((one) => `--gone ${one}`).join(" ")}\`.`,
-    };
-}
-
-function survivorWarnings(situation: RestoreSituation): string[] {
-    const withData = survivors(situation).filter(({ host }) => host.data.etcdDatabase);
-    const names = withData.map(({ inputs }) => inputs.host).join(", ");
-    if (withData.length === 0) return [];
-    return withData.length >= quorumOf(situation)
-        ? [
-              `a majority still has its etcd data. To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead`,
-          ]
-        : [`the etcd data on ${names} is probably newer than the backup. It is kept, but not used`];
+    const installFlags = [...flags, ...inputs.installFlags];
+    return refuseUnfitHost({ host, inputs: { ...inputs, installFlags } }, version, settings.config);
 }
 
 /** All addresses of the controllers that the restored cluster no longer has. */

@@ -1,6 +1,9 @@
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { BackupFacts } from "../../model/restore";
+import type { BackupFacts, RestoredSettings } from "../../model/restore";
+
+/** `quorum`: it served a linearizable request. `no-quorum`: it reported no leader, or its port is closed. Otherwise, why it is unknown. */
+export type EtcdState = "quorum" | "no-quorum" | { readonly unknown: string };
 
 /** A host of the file, or the one to restore on. */
 export interface SurveyedNode {
@@ -10,8 +13,7 @@ export interface SurveyedNode {
     /** undefined if the host cannot be probed. */
     readonly host: HostFacts | undefined;
     readonly failure?: string;
-    /** Its etcd served a linearizable request. */
-    readonly hasQuorum: boolean;
+    readonly etcd: EtcdState;
     /** The members in its etcd's own list, and the hosts on which it has seen a restore begin. */
     readonly knows: readonly string[];
 }
@@ -29,11 +31,23 @@ export interface RestoreSituation {
     /** Those of `lostControllers` at which the target can connect to etcd's peer port or to the API. */
     readonly listening: readonly string[];
     readonly k0sVersion: string | undefined;
-    /** The backed-up controller's k0s.yaml and flags. */
-    readonly archived: { readonly config: unknown; readonly flags: readonly string[] };
+    /** The flags of the backed-up controller. */
+    readonly flags: readonly string[];
+    readonly settings: RestoredSettings;
 }
 
-export interface RestorePlan {
+export interface WorkerPlan {
+    /** Workers that are pointed at the restored controller. */
+    readonly workers: readonly ProbedNode[];
+    /** Those of `workers` that also get the backup's k0s, because theirs is newer. */
+    readonly revertedWorkers: readonly ProbedNode[];
+    /** Workers whose minor version cannot serve the restored cluster. `pulumi up` joins them again. */
+    readonly resetWorkers: readonly ProbedNode[];
+    /** Listed workers without k0s, whose Nodes are deleted. */
+    readonly blankWorkers: readonly ProbedNode[];
+}
+
+export interface RestorePlan extends WorkerPlan {
     readonly kind: "restore";
     readonly target: ProbedNode;
     /** How far an earlier run of this restore got on the target. */
@@ -43,7 +57,7 @@ export interface RestorePlan {
     readonly peerAddress: string;
     /** Surviving controllers, which may include the target. */
     readonly fence: readonly ProbedNode[];
-    readonly workers: readonly ProbedNode[];
+    readonly settings: RestoredSettings;
     /** For each controller or worker that is gone for good, its addresses. */
     readonly lost: readonly (readonly string[])[];
     readonly warnings: readonly string[];

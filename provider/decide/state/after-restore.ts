@@ -3,7 +3,8 @@ import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/clu
 import { registeredName } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
 import { objectNameOf, OWNER_ANNOTATION } from "../host/names";
-import { formerAddresses, type RestorePlan } from "../plans/plan-restore";
+import { formerAddresses, type ProbedNode, type RestorePlan } from "../plans/plan-restore";
+import { isNodeOf } from "./scenario";
 
 const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
@@ -35,11 +36,28 @@ export function staleAfterRestore(cluster: ClusterFacts, plan: RestorePlan, back
             CONTROL_PLANE_LABEL in labels || name === plan.nodeName || shareAddress(addresses, former),
     );
     const own = cluster.etcdMembers.find(({ memberId }) => memberId === cluster.helper.memberId);
+    const deletedLater = [...plan.resetWorkers, ...plan.blankWorkers].flatMap((one) =>
+        nodesOfWorker(others, one, plan),
+    );
     return {
         own,
         nodes,
         etcdMembers: cluster.etcdMembers.filter((object) => object !== own),
         controlNodes: cluster.controlNodes.filter(({ name }) => ![objectNameOf(host), plan.nodeName].includes(name)),
-        unreached: others.filter((node) => !nodes.includes(node)).map(({ name }) => name),
+        unreached: others
+            .filter((node) => !nodes.includes(node) && !deletedLater.includes(node))
+            .map(({ name }) => name),
     };
+}
+
+/** The Nodes that a worker's host has left behind. A host that was reinstalled has only its address in common with its Node. */
+export function nodesOfWorker(
+    nodes: readonly NodeObject[],
+    { host, addresses }: ProbedNode,
+    plan: RestorePlan,
+): NodeObject[] {
+    const staying = [plan.nodeName, ...plan.workers.map((worker) => registeredName(worker.host))];
+    return nodes.filter(
+        (node) => !staying.includes(node.name) && (isNodeOf(host, node) || shareAddress(node.addresses, addresses)),
+    );
 }

@@ -53,7 +53,8 @@ async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | Sile
     }
 }
 
-async function isPortClosed(target: HostView): Promise<boolean> {
+/** Only a refused connection proves that etcd is stopped. */
+export async function isPortClosed(target: HostView): Promise<boolean> {
     try {
         (await target.connect(ETCD_SERVER.host, ETCD_SERVER.port, Deadline.after(TIMEOUT))).destroy();
         return false;

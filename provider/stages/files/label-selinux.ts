@@ -36,7 +36,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
 /** What k0s unpacked at its first start has the label of its directory until then; left out where the host has no SELinux. */
 export const relabelSelinux = onlyWhere(
     canLabel,
-    stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
+    stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Machine, deadline: Deadline) => {
         const { target } = operation;
         show(operation, await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline));
     }),
@@ -53,11 +53,11 @@ export async function unlabelSelinux(machine: Machine, deadline: Deadline): Prom
     show(machine, await material.labelSelinux({ delete: gone, relabel: ["/etc/cni", "/opt/cni"] }, deadline));
 }
 
-function canLabel({ hostFacts }: Installation): boolean {
+function canLabel({ hostFacts }: Machine): boolean {
     return hostFacts.selinux !== "disabled" && hostFacts.missingSelinuxTools === undefined;
 }
 
-function pathsOf({ inputs }: Installation): NodePaths {
+function pathsOf({ inputs }: Machine): NodePaths {
     return { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
 }
 

@@ -1,8 +1,5 @@
-/** The stages of a restore that bring the restored cluster's objects, and its workers, up to date. */
-import { apiAccessOf, apiServerOf, splitHostPort } from "../../adapters/k0s/api-address";
-import { withServer } from "../../adapters/kube/kubeconfig";
+/** The stages of a restore that bring the restored cluster's objects up to date. */
 import type { Deadline, Look } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { NODE_LEASES, readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/helper";
@@ -11,22 +8,17 @@ import { formerAddresses } from "../../decide/plans/plan-restore";
 import { staleAfterRestore } from "../../decide/state/after-restore";
 import { electionsWonBy } from "../../decide/state/controller-lease";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
-import { normalAddress, shareAddress, withPort } from "../../model/addresses";
+import { shareAddress } from "../../model/addresses";
 import { memberIdToHex } from "../../model/cluster";
-import { registeredName } from "../../model/host";
 import { LOST_ANNOTATION } from "../../model/restore";
 import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION } from "../../model/upgrade";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
-import type { Machine } from "../operation";
 import { milestone, stage, withWarning } from "../stage";
-import { dropOldClaims } from "./hosts";
-import { type Restoration, untilDone } from "./restoration";
+import { CHECK_CONTROLLER, type Restoration, untilDone } from "./restoration";
 
 const CLEANING = "deleting stale objects";
 const PUBLISHING = "waiting for the new API address";
 const SERVING = "waiting for the restored controller";
-const REDIRECTING = "redirecting the worker";
-const CHECK_CONTROLLER = "Check `journalctl -u k0scontroller` on the host, then run the command again.";
 
 export const deleteStaleObjects = milestone(
     CLEANING,
@@ -96,7 +88,7 @@ export const waitForApiAddress = stage(
             restoration,
             { stage: PUBLISHING, advice: CHECK_CONTROLLER, deadline },
             async (cluster) => {
-                if (apiAccessOf(cluster.config) !== "node-local") return { done: true };
+                if (restoration.plan.settings.apiAccess !== "node-local") return { done: true };
                 const profile = await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, restoration.plan.version);
                 const isCurrent =
                     profile === undefined || shareAddress(profile.apiServers, cluster.helperFacts.addresses);
@@ -117,55 +109,3 @@ export const waitForRestored = milestone(
         );
     },
 );
-
-/** Restarts k0s, which leaves the worker's containers and volumes alone, and waits for the new kubelet to renew its Lease. */
-export const redirectWorker = milestone(
-    REDIRECTING,
-    ({ timeouts }) => timeouts.ready,
-    async (worker: Machine, restoration: Restoration, deadline: Deadline) => {
-        const { target, inputs, hostFacts } = worker;
-        const path = `${inputs.dataDir}/kubelet.conf`;
-        const server = newServerFor(worker, restoration);
-        const current = (await target.readFile(path, deadline))?.toString() ?? "";
-        const kubeconfig = server === undefined ? current : withServer(current, server);
-        if (kubeconfig === undefined)
-            throw new RefusedError({
-                stage: REDIRECTING,
-                host: target.address,
-                what: `${path} does not name exactly one server`,
-            });
-        await target.service("stop", "worker", deadline);
-        if (kubeconfig !== current) await target.writeFile(path, kubeconfig, 0o600, deadline);
-
-        const name = registeredName(hostFacts);
-        const advice = `Check \`journalctl -u k0sworker\` on ${target.address}, then run the command again.`;
-        const waiting = { stage: REDIRECTING, advice, deadline };
-        const renewTime = async ({ kube }: ClusterConnection): Promise<string | undefined> =>
-            (await kube.lease(NODE_LEASES, name))?.renewTime;
-        const before = await untilDone(restoration, waiting, async (cluster) => ({ done: await renewTime(cluster) }));
-        await target.service("start", "worker", deadline);
-        await untilDone<true>(restoration, waiting, async (cluster) => {
-            const isBack = (await renewTime(cluster)) !== before && (await cluster.kube.node(name)) !== undefined;
-            return isBack ? { done: true } : { seen: `the kubelet of ${name} has not renewed its Lease` };
-        });
-        await dropOldClaims(worker, restoration, deadline);
-        return server === undefined ? "restarted" : `to ${server}`;
-    },
-);
-
-/** undefined if the worker keeps its server, which may be the user's load balancer (safety.md 13). */
-function newServerFor(
-    { hostFacts: { apiServer = "" } }: Machine,
-    { archive, plan, peerAddress }: Restoration,
-): string | undefined {
-    const { config, facts } = archive;
-    const access = apiAccessOf(config);
-    const controllers = [...formerAddresses(plan).flat(), ...facts.members.map(({ address }) => address)];
-    const usesController = shareAddress(
-        [normalAddress(splitHostPort(apiServer.replace(/^https:\/\/|\/$/g, ""), 0).host)],
-        controllers,
-    );
-    if (access !== "node-local" && !usesController) return undefined;
-    const { host, port } = apiServerOf(config, peerAddress);
-    return `https://${withPort({ host: access === "external" ? host : peerAddress, port })}`;
-}

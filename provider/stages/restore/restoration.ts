@@ -7,6 +7,8 @@ import { type ClusterConnection, connectCluster } from "../../cluster/helper";
 import type { RestorePlan } from "../../decide/plans/plan-restore";
 import type { Installation } from "../operation";
 
+export const CHECK_CONTROLLER = "Check `journalctl -u k0scontroller` on the host, then run the command again.";
+
 /** The controller on which a backup is restored. */
 export interface Restoration extends Installation {
     readonly archive: Archive;

@@ -91,6 +91,6 @@ export async function removeUpgradeFiles(machine: Machine, deadline: Deadline): 
     await machine.target.removeFiles([stagedPath(binary), previousPath(binary)], deadline);
 }
 
-function binaryOf({ hostFacts, inputs, kind }: Machine): string {
+export function binaryOf({ hostFacts, inputs, kind }: Machine): string {
     return hostFacts.units[kind]?.args[0] ?? inputs.k0s.installPath;
 }

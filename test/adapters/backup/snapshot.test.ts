@@ -20,10 +20,21 @@ describe("an etcd snapshot", () => {
             [`${CONTROL_NODE}c2`, running("v1")],
             [`${CONTROL_NODE}c1`, running("v2")],
             [`${CONTROL_NODE}c2`, undefined],
+            ["/registry/minions/w1", "node"],
+            ["/registry/minions/w2", "node"],
+            ["/registry/minions/w1", undefined],
+            ["/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s", '{"spec":{}}'],
         ] as const;
         const { id: _, ...facts } = readSnapshot(etcdSnapshot({ clusterId: "uid", members, keys }));
         const expected = [{ id: "ab", name: "c1", address: "fd00::1" }];
-        assert.deepEqual(facts, { clusterId: "uid", k0sVersions: ["v2"], members: expected, mke: false });
+        assert.deepEqual(facts, {
+            clusterId: "uid",
+            k0sVersions: ["v2"],
+            members: expected,
+            nodeNames: ["w2"],
+            dynamicConfig: { spec: {} },
+            mke: false,
+        });
     });
 
     it("is rejected if one byte has changed", () => {

@@ -65,7 +65,8 @@ export function restoreLife({ seed, without = new Set() }: Lot, lives: Lives): P
                 // A cluster that serves again must be refused, which the user resolves by stopping it.
                 if (strikes("another target", 0.25)) on = dice.pick(hosts);
                 const refusal = await tryRestore(attempt, on, 0);
-                if (/has quorum|may regain quorum/.test(refusal)) hosts.forEach((name) => sim.find(name).stopService());
+                if (/has quorum|may (regain|have) quorum/.test(refusal))
+                    hosts.forEach((name) => sim.find(name).stopService());
             }
             trace.push(`restore on ${on}, then up of ${hosts.join(" ")}`);
             assert.equal(await tryRestore(attempt, on, Infinity), "");

@@ -30,6 +30,8 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
     const keys: [string, string][] = [[`/registry/autopilot.k0sproject.io/controlnodes/${host.hostName}`, controlNode]];
     if (cluster.store.get(RESOURCES.crds, MKE_CRD) !== undefined)
         keys.push([`/registry/apiextensions.k8s.io/customresourcedefinitions/${MKE_CRD}`, "{}"]);
+    for (const { metadata } of cluster.store.list(RESOURCES.nodes))
+        keys.push([`/registry/minions/${metadata.name}`, "node"]);
     const reference = `${cluster.etcd.id} ${cluster.backups.push(cluster.store.copy()) - 1}`;
     keys.push(["/simulation", reference]);
     const entries = [

@@ -1,0 +1,26 @@
+import { valuesOf } from "../../model/flags";
+import type { NodeInputs } from "../../model/inputs";
+import type { RestoredSettings } from "../../model/restore";
+import { apiAccessOf, externalHostOf } from "../k0s/api-address";
+import { configForJoiner } from "../k0s/config";
+import { restoredFlags } from "../k0s/restored-flags";
+import { parseK0sYaml } from "../k0s/yaml";
+import type { Archive } from "./archive";
+
+/** `spec.api` always comes from k0s.yaml; node-local load balancing is cluster-wide, so dynamic configuration decides it. */
+export function restoredSettings(
+    archive: Pick<Archive, "config" | "dynamicConfig" | "flags">,
+    inputs: NodeInputs,
+): RestoredSettings {
+    const config = parseK0sYaml(configForJoiner(archive.config, { address: inputs.host }, inputs.k0sConfig));
+    const flags = restoredFlags(inputs, inputs.host, archive.flags);
+    const isDynamic = valuesOf(flags, "--enable-dynamic-config").at(-1) === "true";
+    const clusterWide = (isDynamic ? archive.dynamicConfig : undefined) ?? config;
+    const externalHost = externalHostOf(config);
+    return {
+        config,
+        apiAccess: externalHost === undefined ? apiAccessOf(clusterWide) : "external",
+        externalHost,
+        formerExternalHost: externalHostOf(archive.config),
+    };
+}

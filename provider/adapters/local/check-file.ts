@@ -1,0 +1,17 @@
+import { createReadStream } from "node:fs";
+import { access, constants, stat } from "node:fs/promises";
+
+export async function requireReadable(path: string): Promise<void> {
+    await access(path, constants.R_OK);
+    if (!(await stat(path)).isFile()) throw new Error("it is not a file");
+}
+
+export async function fileContains(path: string, text: string): Promise<boolean> {
+    let tail = Buffer.alloc(0);
+    for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
+        const window = Buffer.concat([tail, chunk as Buffer]);
+        if (window.includes(text)) return true;
+        tail = window.subarray(-Buffer.byteLength(text));
+    }
+    return false;
+}

@@ -1,0 +1,55 @@
+/** What each host of a restore is to the backup's cluster. */
+import { shareAddress } from "../../model/addresses";
+import type { HostFacts } from "../../model/host";
+import type { BackupFacts } from "../../model/restore";
+import { isController, markerOf, whichCluster } from "../state/identity";
+import type { ProbedNode, RestoreSituation, SurveyedNode } from "./restore-types";
+
+/** The marker's token on the target. */
+export function restoreToken({ id }: BackupFacts): string {
+    return `restore-${id.slice(0, 32)}`;
+}
+
+export function isResumed({ target, backup }: RestoreSituation): boolean {
+    return markerOf(target.host)?.token === restoreToken(backup);
+}
+
+/** The addresses of each controller that the file, the backup or a survivor knows, and that cannot be probed. */
+export function lostControllers({
+    backup,
+    target,
+    others,
+}: Pick<RestoreSituation, "backup" | "target" | "others">): (readonly string[])[] {
+    const nodes = [target, ...others];
+    const known = new Set([...backup.members.map(({ address }) => address), ...nodes.flatMap(({ knows }) => knows)]);
+    const isMember = ({ inputs, addresses }: SurveyedNode): boolean =>
+        inputs.role !== "worker" || shareAddress(addresses, [...known]);
+    const listed = nodes.flatMap(({ addresses }) => addresses);
+    return [
+        ...others.filter((node) => !isProbed(node) && isMember(node)).map(({ addresses }) => addresses),
+        ...[...known].filter((address) => !shareAddress([address], listed)).map((address) => [address]),
+    ];
+}
+
+export function isProbed(node: SurveyedNode): node is ProbedNode {
+    return node.host !== undefined;
+}
+
+/** An interrupted reset may have deleted the CA; it deletes the marker last. */
+export function isOfCluster(host: HostFacts, backup: BackupFacts): boolean {
+    const identity = whichCluster(host, backup);
+    return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
+}
+
+/** The hosts that were probed, without a target on which this restore has begun. */
+export function existingHosts(situation: RestoreSituation): ProbedNode[] {
+    return [...(isResumed(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
+}
+
+/** The controllers to fence. */
+export function survivors(situation: RestoreSituation): ProbedNode[] {
+    const wasController = (host: HostFacts): boolean =>
+        isController(host) ||
+        (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));
+    return existingHosts(situation).filter(({ host }) => isOfCluster(host, situation.backup) && wasController(host));
+}

@@ -1,0 +1,114 @@
+/** The refusals that keep a restore from replacing a living cluster, or from running beside one (safety.md 33). */
+import { shareAddress } from "../../model/addresses";
+import { etcdElsewhere } from "../host/directories";
+import { isController } from "../state/identity";
+import { isStarting, unitOf } from "../state/scenario";
+import { majority } from "./quorum";
+import { type Refusal, refuse } from "./refusal";
+import { existingHosts, isOfCluster, lostControllers, survivors } from "./restore-hosts";
+import type { ProbedNode, RestoreSituation } from "./restore-types";
+
+const REPLACE_INSTEAD =
+    "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
+    "`systemctl stop k0scontroller` on every controller.";
+
+export function refuseServing(situation: RestoreSituation): Refusal | undefined {
+    const all = existingHosts(situation);
+    const serving = all.filter(({ etcd }) => etcd === "quorum");
+    if (serving.length > 0) return { ...refuse(`etcd has quorum on ${hostsOf(serving)}`, []), advice: REPLACE_INSTEAD };
+    // They may be in an election.
+    const running = all.filter(runsWithData);
+    if (running.length >= quorumOf(situation)) {
+        const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${hostsOf(running)}`;
+        return { ...refuse(what, []), advice: `Check \`journalctl -u k0scontroller\` on them. ${REPLACE_INSTEAD}` };
+    }
+    // The cluster may have shrunk to these members since the backup.
+    const evidence = running.flatMap(({ inputs, etcd }) =>
+        typeof etcd === "string" ? [] : [`${inputs.host}: ${etcd.unknown}`],
+    );
+    if (evidence.length === 0) return undefined;
+    return {
+        ...refuse("a running controller whose etcd cannot be asked may have quorum", evidence),
+        advice:
+            "If `k0s kubectl get --raw /readyz/etcd` succeeds on that host, the cluster is alive and needs no restore. " +
+            "Otherwise run `systemctl stop k0scontroller` there, then run the command again.",
+    };
+}
+
+/** Fencing stops the service, and resets only a host that is provably of this cluster. */
+export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefined {
+    const { backup, gone } = situation;
+    const all = existingHosts(situation);
+    const byHand = all.filter(
+        ({ host }) =>
+            isController(host) && unitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers"),
+    );
+    if (byHand.length > 0) {
+        const advice = "Stop that k0s process, then run the command again.";
+        return { ...refuse(`k0s runs on ${hostsOf(byHand)}, but not as a service`, []), advice };
+    }
+    const unidentified = all
+        .filter((node) => hasData(node) && !isOfCluster(node.host, backup))
+        .filter((node) => runsWithData(node) || !shareAddress(node.addresses, gone));
+    if (unidentified.length === 0) return undefined;
+    return {
+        ...refuse(`${hostsOf(unidentified)} has etcd data, but no CA that shows its cluster`, []),
+        advice: "Run `systemctl disable --now k0scontroller` there, and name the host with --gone.",
+    };
+}
+
+function hasData({ host: { data, units } }: ProbedNode): boolean {
+    return data.etcdDatabase || (units.controller !== undefined && etcdElsewhere(data) !== undefined);
+}
+
+function runsWithData(node: ProbedNode): boolean {
+    const { controller } = node.host.units;
+    return hasData(node) && controller !== undefined && isStarting(controller);
+}
+
+function hostsOf(nodes: readonly ProbedNode[]): string {
+    return nodes.map(({ inputs }) => inputs.host).join(", ");
+}
+
+/** The cluster may have grown or shrunk since the backup, so every controller that is known counts. */
+function quorumOf(situation: RestoreSituation): number {
+    return majority(survivors(situation).length + lostControllers(situation).length);
+}
+
+export function refuseUnfenced(situation: RestoreSituation): Refusal | undefined {
+    const { gone, listening, others } = situation;
+    if (listening.length > 0) {
+        const advice =
+            "Power the machine off, or make it reachable by SSH and list it in the file, so that it can be fenced.";
+        return {
+            ...refuse(`a controller that cannot be fenced is still running at ${listening.join(", ")}`, []),
+            advice,
+        };
+    }
+    const unfenced = lostControllers(situation).filter((addresses) => !shareAddress(addresses, gone));
+    if (unfenced.length === 0) return undefined;
+    const why = (address: string): string =>
+        others.find(({ inputs }) => inputs.host === address)?.failure ??
+        "it is, or was, a controller, and the file does not list it";
+    const hosts = unfenced.map(([address = ""]) => address);
+    return {
+        ...refuse(
+            "controllers that cannot be fenced could serve a second cluster with the same keys",
+            hosts.map((one) => `${one}: ${why(one)}`),
+        ),
+        advice:
+            "List them in the file and make them reachable. If they will never start again with their disks, add " +
+            `\`${hosts.map((one) => `--gone ${one}`).join(" ")}\`.`,
+    };
+}
+
+export function survivorWarnings(situation: RestoreSituation): string[] {
+    const withData = survivors(situation).filter(({ host }) => host.data.etcdDatabase);
+    const names = withData.map(({ inputs }) => inputs.host).join(", ");
+    if (withData.length === 0) return [];
+    return withData.length >= quorumOf(situation)
+        ? [
+              `a majority still has its etcd data. To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead`,
+          ]
+        : [`the etcd data on ${names} is probably newer than the backup. It is kept, but not used`];
+}

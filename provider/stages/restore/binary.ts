@@ -1,0 +1,22 @@
+/** A survivor that is also the target receives the backup's k0s before any controller is fenced. */
+import { stageFirstBinary } from "../files/stage-binary";
+import { type Machine, newProgress } from "../operation";
+import { commandDeadline } from "../timing";
+
+/** Not the path of an upgrade, which a reset deletes. */
+function besidePath({ inputs }: Machine): string {
+    return `${inputs.k0s.installPath}.pulumi-mke-restore`;
+}
+
+export async function stageBesideRunning(machine: Machine, version: string): Promise<void> {
+    const { inputs, target } = machine;
+    if ((await target.k0sVersion(inputs.k0s.installPath, commandDeadline())) === version) return;
+    const k0s = { ...inputs.k0s, installPath: besidePath(machine) };
+    await stageFirstBinary({ ...machine, inputs: { ...inputs, k0s }, progress: newProgress() }, version);
+}
+
+export async function takeStagedBinary(machine: Machine, version: string): Promise<void> {
+    const { inputs, target } = machine;
+    if ((await target.k0sVersion(besidePath(machine), commandDeadline())) !== version) return;
+    await target.moveFile(besidePath(machine), inputs.k0s.installPath, commandDeadline());
+}

@@ -1,0 +1,131 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { K0S_VERSION } from "../../world/sim";
+import { k0sProgram, versionOfProgram } from "../../world/sim/model/k0s-program";
+import { publishRelease } from "../../world/sim/release";
+import { differences } from "../../world/soak/convergence";
+import type { Site, SiteProgram } from "../../world/soak/site";
+import type { Recovery, RestoreCase } from "./recovery";
+
+const THREE = ["c1", "c2", "c3"];
+const VOLUME = "/srv/volume/file";
+const WITH_WORKER = { workers: ["w1"] };
+
+/** Returns whether the worker was reset. */
+async function undoUpgrade(site: Site, recovery: Recovery, [from, to]: readonly [string, string]): Promise<boolean> {
+    const { sim } = site;
+    const at = (version: string): SiteProgram => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } });
+    for (const version of [from, to]) publishRelease(sim, version);
+    await site.up(["c1"], at(from));
+    sim.find("w1").files.write(VOLUME, "data");
+    await site.up(["c1"], at(to));
+    recovery.fetchBackup();
+    sim.find("c1").stopService();
+    await site.wait();
+
+    const attempt = { hosts: ["c1", "w1"], on: "c1" };
+    const k0sBinary = recovery.folder.file("k0s");
+    await recovery.assertRefused({ ...attempt, k0sBinary }, /k0s cannot be read/);
+    writeFileSync(k0sBinary, k0sProgram(to));
+    await recovery.assertRefused({ ...attempt, k0sBinary }, /k0s is not k0s v1/);
+    const unavailable = { k0s: { downloadUrl: "https://mirror.invalid/k0s" } };
+    await assert.rejects(recovery.restore({ ...attempt, controllers: unavailable }), /downloading/);
+    assert.notEqual(sim.find("c1").units.installed, undefined, "the survivor was fenced before k0s was staged");
+
+    const since = sim.events.length;
+    await recovery.restore(attempt);
+    await site.refresh();
+    await site.up(["c1", "c2"], at(from));
+    assert.deepEqual(differences(sim, ["c1", "c2", "w1"]), []);
+    for (const name of ["c1", "w1"]) {
+        const { files } = sim.find(name);
+        assert.deepEqual(
+            [versionOfProgram(files.read("/usr/local/bin/k0s")), files.list("/usr/local/bin")],
+            [from, ["k0s"]],
+        );
+    }
+    assert.equal(sim.find("w1").files.text(VOLUME), "data");
+    return sim.events.slice(since).some(({ host, what }) => host === "w1" && what === "reset");
+}
+
+export const RESTORE_CASES: readonly RestoreCase[] = [
+    {
+        title: "is refused while etcd has quorum, whichever data directory the backup or the file names",
+        async play(site, recovery) {
+            const { sim } = site;
+            await site.up(["c1"], { dataDir: "/data/k0s" });
+            recovery.fetchBackup();
+            for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+            await recovery.assertRefused(
+                { hosts: THREE, on: "c4", controllers: { dataDir: "/typo" } },
+                /directories that k0s uses differ[^]*dataDir is \/data\/k0s/,
+            );
+            sim.find("c1").powerOff();
+            await site.wait();
+            await recovery.assertRefused(
+                { hosts: THREE, on: "c4", gone: ["c1"] },
+                /etcd has quorum on 10.91.0.12, 10.91.0.13/,
+            );
+        },
+    },
+    {
+        title: "is refused until a running controller whose etcd does not respond is stopped",
+        async play(site, recovery) {
+            const { sim } = site;
+            await site.up(["c1"]);
+            recovery.fetchBackup();
+            sim.find("c1").hangEtcd();
+            for (const name of ["c2", "c3"]) sim.find(name).powerOff();
+            const attempt = { hosts: THREE, on: "c4", gone: ["c2", "c3"] };
+            await recovery.assertRefused(attempt, /cannot be asked may have quorum[^]*10.91.0.11/);
+            sim.find("c1").stopService();
+            await site.wait();
+            await recovery.restore(attempt);
+        },
+    },
+    {
+        title: "undoes a patch upgrade, and reverts the worker's k0s in place",
+        async play(site, recovery) {
+            assert.equal(await undoUpgrade(site, recovery, [K0S_VERSION, "v1.36.4+k0s.0"]), false);
+        },
+    },
+    {
+        title: "undoes a minor upgrade, and resets the worker so that one up joins it again",
+        async play(site, recovery) {
+            assert.equal(await undoUpgrade(site, recovery, ["v1.35.4+k0s.0", K0S_VERSION]), true);
+        },
+    },
+    {
+        title: "is followed by one up if the workers were reinstalled too, with or without --gone",
+        async play(site, recovery) {
+            const [hosts, program] = [["c1", "c2", "w1", "w2"], { workers: ["w1", "w2"] }];
+            await site.up(["c1"], program);
+            await site.up(["c1", "c2"], program);
+            recovery.fetchBackup();
+            for (const name of hosts) site.sim.find(name).wipe();
+            await site.wait();
+            assert.equal(await recovery.restore({ hosts, on: "c1", gone: ["w1"] }), "");
+            await site.refresh();
+            await site.up(["c1", "c2"], program);
+            assert.deepEqual(differences(site.sim, hosts), []);
+        },
+    },
+    {
+        title: "refuses a lost controller as the external address, and moves the worker to a new one",
+        async play(site, recovery) {
+            const { sim } = site;
+            const via = (name: string) => ({
+                k0sConfig: { spec: { api: { externalAddress: sim.find(name).address } } },
+            });
+            await site.up(["c1"], { ...WITH_WORKER, ...via("c1") });
+            recovery.fetchBackup();
+            sim.find("c1").powerOff();
+            await site.wait();
+            const attempt = { hosts: ["c2", "w1"], on: "c2", gone: ["c1", "10.91.0.99"] };
+            await recovery.assertRefused(attempt, /externalAddress is 10.91.0.11, a controller/);
+            const warnings = await recovery.restore({ ...attempt, controllers: via("c2") });
+            assert.match(warnings, /the backup has no Node for 10.91.0.21[^]*--gone 10.91.0.99 is neither/);
+            assert.match(sim.find("w1").files.text("/var/lib/k0s/kubelet.conf") ?? "", /https:\/\/10.91.0.12:6443/);
+        },
+    },
+];

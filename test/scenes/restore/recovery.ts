@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { messageOf } from "../../../provider/basics/errors";
+import { subjectOf } from "../../../provider/inspect/inspection";
+import type { Bag } from "../../../provider/model/bag";
+import { restore } from "../../../provider/restore";
+import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
+import { HostsFolder } from "../../cli/command";
+import type { Site } from "../../world/soak/site";
+
+export interface RestoreCase {
+    readonly title: string;
+    readonly play: (site: Site, recovery: Recovery) => Promise<void>;
+}
+
+export interface Attempt {
+    /** The hosts of the file; names that start with `w` are workers. */
+    readonly hosts: readonly string[];
+    readonly on: string;
+    /** Names of hosts, or addresses. */
+    readonly gone?: readonly string[];
+    /** Further inputs of every controller. */
+    readonly controllers?: Bag;
+    readonly k0sBinary?: string;
+}
+
+/** Takes a backup off a simulated site, and restores it there. */
+export class Recovery {
+    readonly folder = new HostsFolder();
+    readonly archive = this.folder.file("backup.tar.gz");
+
+    private constructor(private readonly site: Site) {}
+
+    static async use(site: Site, play: RestoreCase["play"]): Promise<void> {
+        const recovery = new Recovery(site);
+        await play(site, recovery).finally(() => recovery.folder.remove());
+    }
+
+    /** Copies the latest automatic backup of a controller to this machine. */
+    fetchBackup(name = "c1"): void {
+        const { files } = this.site.sim.find(name);
+        const latest = files.list(BACKUP_DIRECTORY).at(-1) ?? assert.fail(`${name} has no backup`);
+        writeFileSync(this.archive, files.read(`${BACKUP_DIRECTORY}/${latest}`) ?? "");
+    }
+
+    /** Returns the plan's warnings. */
+    async restore({ hosts, on, gone = [], controllers, k0sBinary }: Attempt): Promise<string> {
+        const { sim } = this.site;
+        const addressOf = (name: string): string => (name.includes(".") ? name : sim.find(name).address);
+        const nodes = hosts.map((name) => {
+            const args = { host: addressOf(name), connection: sim.connectionArgs(name), cluster: { controllers: [] } };
+            return name.startsWith("w")
+                ? subjectOf({ kind: "worker", name, args })
+                : subjectOf({ kind: "controller", name, args: { ...args, ...controllers } });
+        });
+        const request = { nodes, from: this.archive, passphrase: undefined, k0sBinary, confirm: sim.cluster.id };
+        let warnings = "";
+        await restore({ ...request, on: addressOf(on), gone: gone.map(addressOf) }, ({ plan }) => {
+            warnings = plan.warnings.join("\n");
+        });
+        return warnings;
+    }
+
+    async assertRefused(attempt: Attempt, expected: RegExp): Promise<void> {
+        const before = this.site.changes;
+        await assert.rejects(this.restore(attempt), (error) => {
+            assert.match(messageOf(error), expected);
+            return true;
+        });
+        assert.equal(this.site.changes, before, "the refused restore changed something");
+    }
+}
