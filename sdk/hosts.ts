@@ -1,4 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
+import { normalAddress } from "../provider/model/addresses";
 import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";
 
@@ -21,7 +22,7 @@ export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Inpu
 function claim(claimed: Map<string, string>, host: string, name: string): string {
     // Programs in JavaScript may give anything; `check` says what is wrong with it.
     if (typeof host !== "string") return host;
-    const key = host.toLowerCase().replace(/\.$/, "");
+    const key = normalAddress(host);
     const other = claimed.get(key);
     if (other !== undefined) {
         throw new ProgramError({

@@ -1,6 +1,7 @@
 import type { Path, YamlDocument } from "../adapters/local/yaml-text";
 import { check } from "../inputs/check";
 import type { Problem } from "../inputs/shape";
+import { normalAddress } from "../model/addresses";
 import { type Bag, isBag, UNKNOWN } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 import { clusterOf, type Overrides, withLocalFiles } from "./complete";
@@ -65,7 +66,7 @@ export function validatedNodes(
         // The cluster repeats the addresses and connections of the hosts, and would repeat their errors.
         isValid("worker", { host: UNKNOWN, cluster }, []);
     }
-    for (const [{ at }, first] of duplicates(listed.hosts, ({ inputs }) => inputs["host"])) {
+    for (const [{ at }, first] of duplicates(listed.hosts, addressOf)) {
         const { line } = document.placeOf(locate(first.at, ["host"]));
         report.error(
             locate(at, ["host"]),
@@ -80,7 +81,7 @@ export function validatedNodes(
 
 export function checkUniqueNames({ hosts }: Listed, { document, report }: Source): void {
     for (const [host, first] of duplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
-        if (host.inputs["host"] === first.inputs["host"]) continue;
+        if (addressOf(host) === addressOf(first)) continue;
         report.error([...host.at, "name"], `name is already used on line ${document.placeOf(first.at).line}`);
     }
 }
@@ -102,6 +103,10 @@ export function stepsOf(property: string): Path {
     return [...steps].map(({ groups = {} }) =>
         groups["index"] === undefined ? (groups["key"] ?? groups["name"] ?? "") : Number(groups["index"]),
     );
+}
+
+function addressOf({ inputs: { host } }: ListedHost): unknown {
+    return typeof host === "string" ? normalAddress(host) : host;
 }
 
 /** Each host whose key an earlier host has, with that host. */

@@ -163,6 +163,11 @@ describe("a file of hosts", () => {
             [/^hosts\.yaml:3:5: host is already listed on line 1/],
         ],
         [
+            "two spellings of one address",
+            'controllers: ["fd00::1", A.example]\nworkers:\n  - "FD00:0:0::01"\n  - a.example\n',
+            [/^hosts\.yaml:3:5: host is already listed on line 1/, /^hosts\.yaml:4:5: host is already listed/],
+        ],
+        [
             "a key that is not there",
             "connection:\n  keyPath: missing\ncontrollers: [10.0.0.1]\n",
             [/^hosts\.yaml:2:3: keyPath cannot be read: ENOENT \(missing\)$/],

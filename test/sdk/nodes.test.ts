@@ -219,6 +219,13 @@ describe("two resources with one host", () => {
         );
     });
 
+    it("are an error if they spell one IPv6 address differently", () => {
+        new MkeControllerNode("c2", { host: "fd00::12", cluster: CLUSTER });
+        assert.throws(() => new MkeWorkerNode("w1", { host: "fd00:0:0::0012", cluster: CLUSTER }), {
+            message: /"c2" and "w1" have the same host/,
+        });
+    });
+
     it("are an error of the registration where it becomes known later", async () => {
         new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER });
         const { host } = propertiesOf("c3", { host: pulumi.output("10.0.0.12"), cluster: CLUSTER });
