@@ -7,7 +7,7 @@ import { mustGo } from "./drain-round";
 export interface BudgetHold {
     /** Names the budget, the reason and its pods on the Node. */
     readonly what: string;
-    /** Waiting does not help: the budget allows no eviction even if all its pods are healthy. */
+    /** Waiting does not help: the budget allows no eviction even if all its pods are healthy, and no operator will release them. */
     readonly isPermanent: boolean;
 }
 
@@ -43,20 +43,28 @@ export function budgetHolds(pods: readonly PodObject[], budgets: readonly Disrup
     const overlaps = ready.flatMap((pod) => {
         const names = budgets.filter((budget) => selects(budget, pod)).map(({ name }) => name);
         const what = `pod ${nameOf(pod)} cannot be evicted, because it has several disruption budgets (${shortList(names)})`;
-        return names.length > 1 ? [{ what, isPermanent: true }] : [];
+        return names.length > 1 ? [{ what, isPermanent: !mayBeReleased(pod) }] : [];
     });
     const exhausted = budgets.flatMap((budget) => {
         const { status } = budget;
-        const held = ready.filter((pod) => selects(budget, pod)).map(({ name }) => name);
+        const held = ready.filter((pod) => selects(budget, pod));
         if (held.length === 0 || status === undefined || status.disruptionsAllowed > 0) return [];
         const { desiredHealthy, currentHealthy, expectedPods } = status;
-        const isPermanent = expectedPods > 0 && desiredHealthy >= expectedPods;
-        const why = isPermanent
+        const needsAll = expectedPods > 0 && desiredHealthy >= expectedPods;
+        const why = needsAll
             ? `it requires all of its pods (${expectedPods})`
             : `${currentHealthy} of ${expectedPods} pods are healthy, and it requires ${desiredHealthy}`;
-        return [{ what: `disruption budget ${nameOf(budget)} holds ${shortList(held)}: ${why}`, isPermanent }];
+        const what = `disruption budget ${nameOf(budget)} holds ${shortList(held.map(({ name }) => name))}: ${why}`;
+        if (needsAll && held.every(mayBeReleased))
+            return [{ what: `${what}, unless an operator releases them after the cordon`, isPermanent: false }];
+        return [{ what, isPermanent: needsAll }];
     });
     return [...overlaps, ...exhausted];
+}
+
+/** Operators of databases and storage keep such budgets, and move their pods once the Node is cordoned. Many use StatefulSets. */
+function mayBeReleased({ ownerKind }: PodObject): boolean {
+    return ownerKind !== undefined && ownerKind !== "ReplicaSet";
 }
 
 function selects({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {

@@ -5,7 +5,7 @@ import type { Requirement } from "../../../provider/model/selector";
 import { budgetHolds, isLocalTo } from "../../../provider/stages/node/drain-forecast";
 
 const STARTING: PodObject = {
-    ...{ namespace: "shop", name: "db-0", uid: "1", phase: "Running", ownerKind: "StatefulSet" },
+    ...{ namespace: "shop", name: "db-0", uid: "1", phase: "Running", ownerKind: "ReplicaSet" },
     ...{ mirror: false, deleting: false, finalizers: [], labels: { app: "db" } },
 };
 const POD: PodObject = { ...STARTING, ready: true };
@@ -34,6 +34,16 @@ describe("the budgets that would hold a drain", () => {
             assert.deepEqual(
                 budgetHolds([POD], budgets).map(({ isPermanent }) => isPermanent),
                 permanent,
+            );
+        });
+    }
+
+    for (const ownerKind of ["StatefulSet", "InstanceManager"]) {
+        it(`are not permanent for a pod of a ${ownerKind}, which an operator may release`, () => {
+            const holds = budgetHolds([{ ...POD, ownerKind }], [budget(), budget({ name: "other" })]);
+            assert.deepEqual(
+                holds.map(({ isPermanent }) => isPermanent),
+                [false, false, false],
             );
         });
     }
