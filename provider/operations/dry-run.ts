@@ -1,9 +1,11 @@
 /** Plans without applying, for `inspect` and the live preview. */
 import { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
+import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
 import type { RemovePlan } from "../decide/plans/plan";
-import { isRefusal } from "../decide/plans/refusal";
-import { type AddOnHost, decideAdd } from "../decide/tasks/add";
+import { type Succession, withoutNodes } from "../decide/plans/predecessors";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { type AddOnHost, decideAdd, isJoin } from "../decide/tasks/add";
 import type { Facts } from "../decide/tasks/facts";
 import { afterFirstChecks, type Forecast, forecast } from "../decide/tasks/forecast";
 import type { EndOfCluster } from "../decide/tasks/remove";
@@ -16,6 +18,7 @@ import type { KnownNode } from "../model/outputs";
 import { addController } from "../pipelines/add-controller";
 import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
+import { dryRunUpdate } from "../pipelines/before-update";
 import { endCluster } from "../pipelines/end-cluster";
 import { on, pipeline, step, type Steps } from "../pipelines/pipeline";
 import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
@@ -27,11 +30,12 @@ import { upgradeNode } from "../pipelines/upgrade-node";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
+import { dryRunFutureJoin, joinAfterRebuild, plannedJoin } from "./create/candidate";
 import { recordAdd } from "./create/join";
 import { withResolvedServers } from "./reconcile/api-servers";
 import { factsOf, gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
-import { onHost, operationOf } from "./reconcile/operation";
+import { hostOperationOf, onHost, operationOf } from "./reconcile/operation";
 import { newNode, type Session } from "./reconcile/session";
 import { settled } from "./reconcile/settled";
 import type { Round } from "./reconcile/task";
@@ -47,31 +51,56 @@ export interface DryRun extends Forecast {
     readonly stepsOf: (plan: AnyPlan) => readonly string[];
 }
 
+/** A dry run whose session is open, and whose plans have not passed their checks yet. */
+export interface OpenDryRun extends DryRun {
+    /** Runs the checks of a plan that write nothing. `unknown`: names of inputs whose values are substitutes. */
+    readonly checksOf: (plan: ChangePlan, unknown?: readonly string[]) => Promise<Findings>;
+}
+
 /** Adapts a dry run to an operation that is one of several in a run. */
 export interface DryRunOptions<T> {
     /** The stored outputs of an update; without them, the inputs count as unchanged. */
     readonly olds?: NodeOutputs;
     /** The cluster as the operation will find it; default: as it is now. */
     readonly project?: (facts: Facts) => ClusterFacts;
+    /** What the program has given up. Without it, no dead node is removed first. */
+    readonly succession?: (facts: Facts) => Succession;
     /** Runs while the session is open. */
-    readonly use: (result: DryRun, session: Session) => T | Promise<T>;
+    readonly use: (result: OpenDryRun, session: Session) => T | Promise<T>;
 }
 
 /** Waits for the host no longer than a refresh does. `state`: of the resource, if there is one. */
 export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefined): Promise<DryRun> {
-    return withDryRun(run, inputs, state, { use: (result) => result });
+    return withDryRun(run, inputs, state, { use: checked });
+}
+
+/** Replaces each plan that fails a check with that refusal. */
+async function checked({ checksOf, ...result }: OpenDryRun): Promise<DryRun> {
+    const check = async <P extends ChangePlan>(plan: P | Refusal): Promise<P | Refusal> => {
+        if (isRefusal(plan)) return plan;
+        const { failed, unchecked } = await checksOf(plan);
+        if (failed[0] !== undefined) return failed[0].refusal;
+        if (plan.kind !== "add" || unchecked.length === 0) return plan;
+        return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
+    };
+    const { create, known } = result;
+    return {
+        ...result,
+        create: await check(create),
+        known: known && { ...known, update: await check<ChangePlan>(known.update) },
+    };
 }
 
 export function withDryRun<T>(
     run: Run,
     inputs: NodeInputs,
     state: KnownNode | undefined,
-    { olds, project, use }: DryRunOptions<T>,
+    { olds, project, succession, use }: DryRunOptions<T>,
 ): Promise<T> {
     return observe(newNode(run, inputs, state ?? defined({ nodeName: inputs.nodeName })), async (session) => {
         const edit = olds && editOf(olds, session.inputs);
         const plan = (facts: Facts): Forecast =>
-            forecast(facts, { isStored: state !== undefined, token: NEW_TOKEN, edit });
+            forecast(facts, { isStored: state !== undefined, token: NEW_TOKEN, edit, succession: succession?.(facts) });
         const first = await settled(session, () => gatherSharedFacts(session, state ? undefined : "add"), plan);
         recordAdd(run, first.facts, first.plan.create);
         const current = await withResolvedServers(session, first.facts.cluster, Deadline.afterSeconds(RESOLVE_SECONDS));
@@ -82,11 +111,35 @@ export function withDryRun<T>(
         const result = afterFirstChecks(plan(facts), { ...facts, plans, mkeConfig, departures: facts.run.departures });
         const round = { session, facts: result.known?.facts ?? facts, held: NO_LOCK };
         const stepsOf = (one: AnyPlan): readonly string[] => pipeline(steps).titles(operationOf(round), round, one);
-        return use({ ...result, facts, stepsOf }, session);
+        const checksOf: OpenDryRun["checksOf"] = (one, unknown) =>
+            checks(one === result.create ? { ...round, facts } : round, one, unknown);
+        return use({ ...result, facts, stepsOf, checksOf }, session);
     });
 }
 
-type AnyPlan = AddOnHost | UpdatePlan | UpgradePlan | RemovePlan | EndOfCluster;
+type ChangePlan = AddOnHost | UpdatePlan | UpgradePlan;
+type AnyPlan = ChangePlan | RemovePlan | EndOfCluster;
+
+async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: readonly string[]): Promise<Findings> {
+    const { host, cluster, inputs, requested } = round.facts;
+    switch (plan.kind) {
+        case "add":
+            return isJoin(plan) ? dryRunFutureJoin(plannedJoin({ ...round, plan }), unknown) : NO_FINDINGS;
+        case "finish": {
+            const rest = decideAdd(round.facts);
+            if (!isRefusal(rest)) return checks(round, rest, unknown);
+            return { ...NO_FINDINGS, failed: [{ refusal: rest, isExternal: false }] };
+        }
+        case "rebuild":
+            return host ? dryRunFutureJoin(joinAfterRebuild({ ...round, plan }, host), unknown) : NO_FINDINGS;
+        case "repair":
+        case "upgrade": {
+            const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
+            const more = { clusterFacts, inputs: plan.kind === "upgrade" ? requested : inputs };
+            return dryRunUpdate(hostOperationOf({ ...round, plan }, more), plan, unknown);
+        }
+    }
+}
 
 /** The pipelines that a plan would run. Only their titles are read. */
 function steps(operation: Operation, round: Pick<Round, "session" | "facts">, plan: AnyPlan): Steps<Operation> {

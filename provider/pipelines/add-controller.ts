@@ -20,14 +20,12 @@ import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { checkBeforeJoin } from "./before-join";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
-import { giveOwners, planConfiguration, syncConfiguration } from "../stages/files/sync-configuration";
+import { giveOwners, syncConfiguration } from "../stages/files/sync-configuration";
 import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { deleteStaleObject } from "../stages/membership/delete-objects";
-import { checkCompatibility } from "../stages/upgrade/compatibility";
-import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
 import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, Result, step } from "./pipeline";
 
@@ -44,12 +42,7 @@ export const addController = pipeline(
         const memberId = new Result(NO_MEMBER_YET);
         const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
         return [
-            step(checkBeforeJoin, controllers),
-            upgrade && [
-                step(checkCompatibility, { ...upgrade, cluster: operation.cluster }, []),
-                step(checkInheritedDropIns, upgrade),
-            ],
-            files.from(planConfiguration),
+            step(checkBeforeJoin, { controllers, files }),
             runBeforeAdd,
             stale && step(deleteStaleObject, stale),
             step(backUpBefore, upgrade?.isFirst === true ? "upgrade" : "add"),

@@ -17,7 +17,7 @@ import { around, pipeline, step } from "./pipeline";
 
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
 export const addWorker = pipeline<HostOperation>(() => [
-    step(checkBeforeJoin, []),
+    step(checkBeforeJoin, { controllers: [] }),
     runBeforeAdd,
     recordJoin,
     putFiles,

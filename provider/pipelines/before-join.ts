@@ -1,53 +1,118 @@
+/** Could this host join? The join, every removal that makes room for one, the dry run and the bootstrap all use this list. */
 import type { HostView } from "../adapters/host";
+import type { Findings } from "../decide/plans/findings";
 import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import { etcdStep } from "../model/etcd-upgrade";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
-import { preflight } from "../stages/checks/preflight";
-import { tryBinarySource, verifySource } from "../stages/checks/verify-source";
+import { type Candidate, preflight } from "../stages/checks/preflight";
+import { needsTransfer, tryBinarySource, verifySource } from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
-import { checkFiles } from "../stages/files/program-files";
 import { tellImages } from "../stages/files/configuration-notes";
+import type { CopyPlan } from "../stages/files/copy-files";
+import { checkFiles } from "../stages/files/program-files";
+import { planConfiguration } from "../stages/files/sync-configuration";
 import { foreseeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
+import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
-import { pipeline, step } from "./pipeline";
+import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
+import { type Check, dryRunChecks } from "./checks";
+import { pipeline, type Result, step, type Steps } from "./pipeline";
 
-/**
- * What MKE 4 checks before a blank host receives k0s, for either role; nothing is changed. `controllers` are those that
- * try their way to the host (safety.md 16).
- */
-export const checkBeforeJoin = pipeline(({ nodeName }: HostOperation, controllers: readonly HostView[]) => [
-    preflight,
-    tellImages,
-    checkVersionsToInstall,
-    step(checkEtcdForJoin, controllers),
-    checkWorkerProfile,
-    checkFiles,
-    verifySource,
-    foreseeRegistration,
-    step(requireStableCluster, { nodeNames: [nodeName], memberIds: [] }),
-    step(checkReachability, controllers),
-    checkKonnectivity,
-]);
+export interface JoinContext {
+    /** The controllers that try to reach a new controller (safety.md 16). */
+    readonly controllers: readonly HostView[];
+    /** etcd members that are removed before the join, so their health does not count. */
+    readonly leaving?: readonly bigint[];
+    /** Receives the files that a controller copies from its helper. */
+    readonly files?: Result<CopyPlan>;
+}
 
-/** The same checks without the lock, for a host whose predecessor has not been removed yet. */
-export const checkAheadOfJoin = pipeline((_: HostOperation, controllers: readonly HostView[]) => [
-    preflight,
-    checkVersionsToInstall,
-    step(checkEtcdForJoin, controllers),
-    checkWorkerProfile,
-    checkFiles,
-    foreseeRegistration,
-    step(checkReachability, controllers),
-    tryBinarySource,
-]);
+type HostCheck = Check<Candidate, unknown, "host">;
+
+type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "write">) & {
+    /** It tries a later stage of the join, so the join itself skips it. */
+    readonly isTrial?: true;
+};
+
+const JOIN_CHECKS: readonly JoinCheck[] = [
+    { name: "preflight", needs: "host", steps: () => preflight },
+    { name: "images", needs: "cluster", reads: ["files"], steps: () => tellImages },
+    { name: "versions", needs: "cluster", steps: () => checkVersionsToInstall },
+    { name: "etcd's upgrade", needs: "cluster", steps: etcdUpgrade },
+    { name: "the worker profile", needs: "cluster", steps: () => checkWorkerProfile },
+    { name: "`files`", needs: "host", reads: ["files"], isExternal: true, steps: () => checkFiles },
+    { name: "the k0s source", needs: "cluster", reads: ["registry"], isExternal: true, steps: () => verifySource },
+    { name: "MkeConfig", needs: "cluster", reads: ["mke"], steps: () => foreseeRegistration },
+    {
+        name: "the cluster's health",
+        needs: "cluster",
+        steps: ({ nodeName }, { leaving = [] }) =>
+            step(requireStableCluster, { nodeNames: [nodeName], memberIds: leaving }),
+    },
+    {
+        name: "ports",
+        needs: "cluster",
+        isExternal: true,
+        steps: (_, { controllers }) => [step(checkReachability, controllers), checkKonnectivity],
+    },
+    { name: "compatibility with the new version", needs: "cluster", reads: ["files"], steps: compatibility },
+    {
+        name: "files that k0s.yaml refers to",
+        needs: "cluster",
+        reads: ["files", "k0sConfig"],
+        isExternal: true,
+        steps: ({ kind }, { files }) => kind === "controller" && (files?.from(planConfiguration) ?? planConfiguration),
+    },
+    {
+        name: "the transfer of k0s",
+        needs: "write",
+        isTrial: true,
+        steps: (operation) => needsTransfer(operation) && tryBinarySource,
+    },
+];
 
 /** A controller that joins with the next minor version of etcd needs what an upgraded one needs. */
-const checkEtcdForJoin = pipeline(({ inputs, clusterFacts }: HostOperation, hosts: readonly HostView[]) => {
+function etcdUpgrade({ inputs, clusterFacts }: HostOperation, { controllers }: JoinContext): Steps<HostOperation> {
     const upgrade = upgradeByJoin(inputs, clusterFacts);
     const etcd = upgrade && etcdStep(upgrade.from, upgrade.to);
-    return etcd && step(checkEtcdUpgrade, { step: etcd, hosts, isFirst: upgrade.isFirst });
-});
+    return etcd && step(checkEtcdUpgrade, { step: etcd, hosts: controllers, isFirst: upgrade.isFirst });
+}
+
+function compatibility({ inputs, clusterFacts, cluster }: HostOperation): Steps<HostOperation> {
+    const upgrade = upgradeByJoin(inputs, clusterFacts);
+    return upgrade && [step(checkCompatibility, { ...upgrade, cluster }, []), step(checkInheritedDropIns, upgrade)];
+}
+
+function stepsOf(checks: readonly JoinCheck[], context: JoinContext): Steps<HostOperation> {
+    return checks.map(({ steps }) => step(pipeline<HostOperation, [JoinContext]>(steps), context));
+}
+
+/** The first steps of a join. They change nothing. */
+export const checkBeforeJoin = pipeline((_: HostOperation, context: JoinContext) =>
+    stepsOf(
+        JOIN_CHECKS.filter(({ isTrial }) => isTrial !== true),
+        context,
+    ),
+);
+
+/** Every check, before a node is removed to make room for this join. */
+export const checkAheadOfJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));
+
+/** The checks that write nothing. */
+export function dryRunJoin(
+    operation: HostOperation,
+    context: JoinContext,
+    unknown?: readonly string[],
+): Promise<Findings> {
+    return dryRunChecks<HostOperation, JoinContext>(JOIN_CHECKS, operation, context, unknown);
+}
+
+/** The checks that need no cluster. */
+export function dryRunHost(candidate: Candidate, unknown?: readonly string[]): Promise<Findings> {
+    const checks = JOIN_CHECKS.filter((check): check is HostCheck => check.needs === "host");
+    return dryRunChecks(checks, candidate, undefined, unknown);
+}

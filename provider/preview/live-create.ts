@@ -1,30 +1,30 @@
 /** The live check of a node that is created, or that succeeds a replaced one. */
+import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { NoClusterError } from "../cluster/no-helper";
-import { preflightFor, preflightProblems } from "../decide/host/preflight";
 import { holdsK0s, planBootstrap, responds } from "../decide/plans/bootstrap";
-import { clusterAfter } from "../decide/plans/forecast";
-import {
-    blockingPredecessors,
-    predecessorsOf,
-    removableOf,
-    withoutNodes,
-    withPredecessorAdvice,
-} from "../decide/plans/predecessors";
-import { isRefusal, refuse } from "../decide/plans/refusal";
+import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
+import { type Circumstances, clusterAfter } from "../decide/plans/forecast";
+import { type FutureNode, refuseCollision } from "../decide/plans/future-joins";
+import { predecessorsOf } from "../decide/plans/predecessors";
+import { isRefusal } from "../decide/plans/refusal";
 import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
-import type { AddOnHost } from "../decide/tasks/add";
-import type { Facts } from "../decide/tasks/facts";
+import { type AddOnHost, isJoin } from "../decide/tasks/add";
+import type { Facts, Plan } from "../decide/tasks/facts";
+import { shareAddress } from "../model/addresses";
 import { holdsUnknown } from "../model/bag";
 import { ticketOn } from "../model/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
 import { survey } from "../operations/bootstrap/survey";
-import { type DryRun, withDryRun } from "../operations/dry-run";
+import { afterOwnReset, dryRunFutureJoin, dryRunWithoutCluster } from "../operations/create/candidate";
+import { withSuccessor } from "../operations/delete/check-successor";
+import { type OpenDryRun, withDryRun } from "../operations/dry-run";
 import { openDependent } from "../operations/reconcile/dependents";
 import { successionOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
+import type { NodeOutputs } from "../state/outputs";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
@@ -42,12 +42,8 @@ export async function checkCreate(check: LiveCheck, given: NodeInputs, isCluster
             return false;
         }
         return await withDryRun(run, inputs, undefined, {
-            project: (facts) => {
-                const { removed, joined } = steps.before(facts.cluster.helper.clusterId);
-                const others = joined.filter((host) => host !== inputs.host);
-                const cluster = clusterAfter(facts.cluster, { removed, joined: others });
-                return withoutDeadPredecessors(check, { ...facts, cluster });
-            },
+            project: ({ cluster }) => clusterBeforeJoin(check, cluster, inputs),
+            succession: (facts) => successionOf(run, facts),
             use: (result) => reportCreate(check, result, isClusterAssumed),
         });
     } catch (error) {
@@ -57,57 +53,96 @@ export async function checkCreate(check: LiveCheck, given: NodeInputs, isCluster
     }
 }
 
-/** A join or a controller's upgrade first removes the dead predecessors that block it (safety.md 25). */
-export function withoutDeadPredecessors(
-    { run, steps, report }: LiveCheck,
-    facts: Facts,
-    noun = "its predecessor",
-): ClusterFacts {
-    const { cluster, nodeName } = facts;
-    const succession = successionOf(run, facts);
-    const { clusterId } = cluster.helper;
+function clusterBeforeJoin({ steps }: LiveCheck, cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
+    const { removed, joined } = steps.before(cluster.helper.clusterId);
+    return clusterAfter(cluster, { removed, joined: joined.filter((host) => !shareAddress([host], [inputs.host])) });
+}
+
+/** Reports the dead nodes that a plan removes first (safety.md 25), and records that for later steps. */
+export function noteDeadNodes({ run, steps, report }: LiveCheck, facts: Facts, plan: Plan, noun: string): void {
+    const { clusterId } = facts.cluster.helper;
     // The replacement of a dead node tolerates other broken nodes, which the dry run does not know.
-    if (predecessorsOf(succession, cluster).some(({ isPermitted }) => isPermitted))
+    if (predecessorsOf(successionOf(run, facts), facts.cluster).some(({ isPermitted }) => isPermitted))
         steps.add({ clusterId, changes: report.name });
-    const dead = removableOf(blockingPredecessors(succession, nodeName, cluster), []);
-    for (const removes of dead) {
+    for (const removes of plan.removeFirst ?? []) {
         report.found(`first removes ${noun} ${removes.host} from the cluster, if that is proven dead`);
         steps.add({ clusterId, removes });
     }
-    return withoutNodes(cluster, dead);
 }
 
-function reportCreate(check: LiveCheck, { create, facts }: DryRun, isClusterAssumed: boolean): boolean {
-    const { run, steps, report } = check;
-    const {
-        host,
-        role,
-        cluster: { controllers },
-    } = facts.inputs;
-    const { cluster, nodeName } = facts;
-    const { clusterId } = cluster.helper;
-    if (role !== "worker") steps.clusters.set(clusterId, controllers);
+async function reportCreate(check: LiveCheck, result: OpenDryRun, isClusterAssumed: boolean): Promise<boolean> {
+    const { steps, report, unknown } = check;
+    const { create, facts, checksOf } = result;
+    const { inputs } = facts;
+    const { clusterId } = facts.cluster.helper;
+    if (inputs.role !== "worker") steps.clusters.set(clusterId, inputs.cluster.controllers);
     if (facts.host === undefined) {
         report.notChecked(JOIN, facts.unreachable ?? "the host is unreachable");
         return false;
     }
-    if (isRefusal(create)) {
-        const succession = successionOf(run, facts);
-        const blocking = blockingPredecessors(succession, nodeName, cluster);
-        const refusal =
-            blocking.length === 0
-                ? create
-                : withPredecessorAdvice(create, succession, { cluster, blocking, tried: [] });
-        report.refused(JOIN, host, refusal, { after: steps.before(clusterId).after, isClusterAssumed });
+    noteDeadNodes(check, facts, create, "its predecessor");
+    const circumstances = { after: steps.before(clusterId).after, isClusterAssumed };
+    if (!isRefusal(create))
+        return reportAdd(check, { facts, plan: create }, await checksOf(create, unknown), circumstances);
+    report.refused(JOIN, inputs.host, create, circumstances);
+    return false;
+}
+
+function reportAdd(
+    check: LiveCheck,
+    { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddOnHost },
+    findings: Findings,
+    circumstances: Circumstances,
+): boolean {
+    const { steps, report } = check;
+    const { host, role } = inputs;
+    const { clusterId, address } = cluster.helper;
+    const assumed = circumstances.isClusterAssumed ? `, assuming that its \`cluster\` is that of ${address}` : "";
+    const description = describeAdd(plan, nodeName) + assumed;
+    const all = isJoin(plan) ? withCollision(check, { host: plan.host, inputs }, clusterId, findings) : findings;
+    if (!report.checked({ subject: JOIN, host, description }, all, circumstances)) return false;
+    if (!isJoin(plan)) return plan.steps.kind === "adopt";
+    if (role !== "worker") steps.add({ clusterId, joins: host });
+    if (upgradeByJoin(inputs, cluster) !== undefined) steps.add({ clusterId, changes: report.name });
+    return true;
+}
+
+/** The cluster does not show the nodes that join earlier in the run. Two hosts whose cluster is unknown may not share one. */
+function withCollision(
+    { steps }: LiveCheck,
+    node: FutureNode,
+    clusterId: string | undefined,
+    findings: Findings,
+): Findings {
+    const refusal = refuseCollision(node, steps.addNode(node, clusterId));
+    if (refusal === undefined) return findings;
+    return { ...findings, failed: [{ refusal, isExternal: clusterId === undefined }, ...findings.failed] };
+}
+
+/** The host still runs the node that an earlier step removes. `old`: the resource's own predecessor. */
+export async function checkAfterReset(check: LiveCheck, given: NodeInputs, old?: NodeOutputs): Promise<boolean> {
+    const { run, steps, report, unknown } = check;
+    if (old === undefined || !shareAddress([old.host], [given.host])) {
+        await checkHost(check, given, "it depends on the reset of the host", true);
         return false;
     }
-    const assumed = isClusterAssumed ? `, assuming that its \`cluster\` is that of ${cluster.helper.address}` : "";
-    report.found(describeAdd(create, nodeName) + assumed);
-    if (create.steps.kind === "adopt") return true;
-    if (create.steps.kind !== "join") return false;
-    if (role !== "worker") steps.add({ clusterId, joins: host });
-    if (upgradeByJoin(facts.inputs, cluster) !== undefined) steps.add({ clusterId, changes: report.name });
-    return true;
+    const inputs = withoutWaiting(run.program.withRoomToReplace(given));
+    const circumstances = {
+        after: steps.before(old.clusterId).after,
+        // Changed `triggers` may replace the machine.
+        isTentative: !isDeepStrictEqual(old.triggers, inputs.triggers),
+        isClusterAssumed: unknown.includes("cluster"),
+    };
+    const project = (cluster: ClusterFacts): ClusterFacts => clusterBeforeJoin(check, cluster, inputs);
+    return withSuccessor({ run, old, inputs, serves: false, project }, async (successor) => {
+        if ("skipped" in successor) report.notChecked(JOIN, successor.skipped);
+        else if (!("plan" in successor)) report.refused(JOIN, inputs.host, successor, circumstances);
+        else {
+            const findings = successor.join ? await dryRunFutureJoin(successor.join, unknown) : NO_FINDINGS;
+            return reportAdd(check, successor, findings, circumstances);
+        }
+        return false;
+    });
 }
 
 export function describeAdd({ steps, undo }: AddOnHost, nodeName: string): string {
@@ -127,7 +162,7 @@ export function describeAdd({ steps, undo }: AddOnHost, nodeName: string): strin
 }
 
 /** Checks the first node of a control plane with `bootstrap`. Returns false if the node needs an existing cluster instead. */
-export async function checkBootstrap({ run, report }: LiveCheck, given: NodeInputs): Promise<boolean> {
+export async function checkBootstrap({ run, steps, report }: LiveCheck, given: NodeInputs): Promise<boolean> {
     const inputs = withoutWaiting(given);
     const { host } = inputs;
     const found = await survey(openTarget({ inputs, state: {} }), inputs);
@@ -139,40 +174,27 @@ export async function checkBootstrap({ run, report }: LiveCheck, given: NodeInpu
         (responds(found.first) && ticketOn(found.first)?.token === ticket.id);
     if (plan.kind === "exists" || !hasTicket) return false;
     const silent = [found.first, ...found.others].filter((one) => !responds(one)).map(({ address }) => address);
-    if (plan.kind === "bootstrap") report.found(`creates a new k0s ${plan.version} cluster`);
-    else if (silent.length > 0) report.notChecked(BOOTSTRAP, `unreachable, or not created yet: ${shortList(silent)}`);
+    if (plan.kind === "bootstrap") {
+        report.found(`creates a new k0s ${plan.version} cluster`);
+        steps.addNode({ host: plan.host, inputs }, undefined);
+    } else if (silent.length > 0) report.notChecked(BOOTSTRAP, `unreachable, or not created yet: ${shortList(silent)}`);
     else report.refused(BOOTSTRAP, host, plan, { after: [] });
     return true;
 }
 
-/** Runs the preflight checks without a cluster. `why`: the reason that the rest cannot be checked. */
-export async function checkHost({ report }: LiveCheck, inputs: NodeInputs, why: string, reset?: Reset): Promise<void> {
-    const machine = await openDependent(withoutWaiting(inputs));
-    if ("skipped" in machine) {
-        report.notChecked(JOIN, `${why}; ${machine.skipped}`);
+/** Runs the checks that need no cluster. `why`: the reason that the rest cannot run. `isReset`: by an earlier step of the run. */
+async function checkHost(check: LiveCheck, inputs: NodeInputs, why: string, isReset = false): Promise<void> {
+    const { report, unknown } = check;
+    // The cgroup check depends on the version.
+    const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
+    const machine = await openDependent(withoutWaiting({ ...inputs, preflight }));
+    if ("skipped" in machine || (!isReset && holdsK0s(machine.hostFacts))) {
+        report.notChecked(JOIN, "skipped" in machine ? `${why}; ${machine.skipped}` : why);
         return;
     }
-    if (reset === undefined && holdsK0s(machine.hostFacts)) {
-        report.notChecked(JOIN, why);
-        return;
-    }
-    const version = inputs.k0s.version ?? reset?.k0sVersion;
-    const preflight = {
-        ...preflightFor(inputs, version ?? ""),
-        // The cgroup check depends on the version, and the reset frees disk space.
-        ...(version === undefined && { cgroupV2: false }),
-        ...(reset !== undefined && { minDiskMiB: false as const }),
-    };
-    const problems = preflightProblems(machine.hostFacts, preflight, inputs.role);
-    if (problems.length === 0) {
-        report.found(`the host passes preflight; the rest of ${JOIN} was not checked: ${why}`);
-        return;
-    }
-    const refusal = { ...refuse(problems.join("; "), []), stage: "pre-flight" };
-    report.refused(JOIN, inputs.host, refusal, { after: [] });
-}
-
-/** An earlier step of the run resets the host. */
-export interface Reset {
-    readonly k0sVersion?: string | undefined;
+    const candidate = isReset ? afterOwnReset(machine) : machine;
+    const findings = await dryRunWithoutCluster(candidate, { version: "", config: inputs.k0sConfig }, unknown);
+    const all = withCollision(check, { host: candidate.hostFacts, inputs }, undefined, findings);
+    const description = `the host passes preflight; the rest of ${JOIN} was not checked: ${why}`;
+    report.checked({ subject: JOIN, host: inputs.host, description }, { ...all, unchecked: [] }, { after: [] });
 }

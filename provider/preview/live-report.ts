@@ -2,6 +2,7 @@ import type { Kube } from "../adapters/kube";
 import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
 import { type Log, prefixedLog } from "../basics/log";
 import { shortList } from "../basics/text";
+import type { Findings } from "../decide/plans/findings";
 import { type Circumstances, isDrainFatal, severityOf } from "../decide/plans/forecast";
 import { type Refusal, refusedBy } from "../decide/plans/refusal";
 import type { DrainInputs } from "../model/inputs";
@@ -15,6 +16,14 @@ export interface LiveCheck {
     readonly run: Run;
     readonly steps: EarlierSteps;
     readonly report: Report;
+    /** Names of the inputs that are not known yet. */
+    readonly unknown: readonly string[];
+}
+
+interface CheckedPlan {
+    readonly subject: string;
+    readonly host: string;
+    readonly description: string;
 }
 
 export interface PlannedDrain {
@@ -57,6 +66,20 @@ export class Report {
         else this.failure ??= refusedBy({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
     }
 
+    /** Prints what the checks of a plan found, and its description if they passed. Returns whether they did. */
+    checked(
+        { subject, host, description }: CheckedPlan,
+        { failed, unchecked, warnings }: Findings,
+        circumstances: Circumstances,
+    ): boolean {
+        const rest = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
+        if (failed.length === 0) this.found(description + rest);
+        warnings.forEach((warning) => this.warn(warning));
+        for (const { refusal, isExternal } of failed)
+            this.refused(subject, host, refusal, { ...circumstances, ...(isExternal && { isTentative: true }) });
+        return failed.length === 0;
+    }
+
     /** A dry run that did not reach a decision. Only inputs that contradict the state fail the preview. */
     failed(subject: string, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
@@ -88,7 +111,8 @@ export class Report {
     }
 }
 
-const BUDGET_ADVICE = 'Waiting cannot help, and `drain.onFailure` is "fail". Relax the budget or add replicas first.';
+const BUDGET_ADVICE =
+    "Waiting cannot help, and the operation fails with its drain. Relax the budget or add replicas first.";
 
 function afterTimeout(settings: DrainInputs | undefined): string {
     if (settings === undefined) return "";

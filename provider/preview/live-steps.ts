@@ -1,4 +1,5 @@
 import type { Membership } from "../decide/plans/forecast";
+import type { FutureNode } from "../decide/plans/future-joins";
 import { shareAddress } from "../model/addresses";
 import type { ControllerAddress } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
@@ -25,6 +26,16 @@ export class EarlierSteps {
     readonly bootstraps = new Map<string | undefined, boolean>();
     /** Lists of controllers of which none responded, so that a large pool waits for them only once. */
     readonly unreachable = new Set<string>();
+    private readonly newNodes: (FutureNode & Pick<Step, "clusterId">)[] = [];
+
+    /** Records a node that is about to join, and returns those that join the same cluster before it. */
+    addNode(node: FutureNode, clusterId: string | undefined): FutureNode[] {
+        const { owner, role } = node.inputs;
+        const isOther = ({ inputs }: FutureNode): boolean => inputs.owner !== owner || inputs.role !== role;
+        const earlier = this.newNodes.filter((other) => other.clusterId === clusterId && isOther(other));
+        this.newNodes.push({ ...node, clusterId });
+        return earlier;
+    }
 
     add(step: Step): void {
         this.steps.push(step);

@@ -4,11 +4,11 @@ import { clusterAfter } from "../decide/plans/forecast";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
+import { successionOf } from "../operations/reconcile/remove-dead";
 import { editOf, mayStoreWhileDown } from "../operations/update/repair";
 import { requireSameCluster } from "../operations/update/update";
-import { needsUpgrade } from "../operations/upgrade/rolling-upgrade";
 import type { NodeOutputs } from "../state/outputs";
-import { describeAdd, withoutDeadPredecessors } from "./live-create";
+import { describeAdd, noteDeadNodes } from "./live-create";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
@@ -18,17 +18,14 @@ type Plan = Exclude<NonNullable<DryRun["known"]>["update"], Refusal>;
 
 /** Returns true if the update is known to leave the node's health and version as they are. */
 export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
-    const { run, steps, report } = check;
+    const { run, steps, report, unknown } = check;
     await requireSameCluster(old, withoutWaiting(inputs));
     const earlier = steps.before(old.clusterId);
     return withDryRun(run, withoutWaiting(inputs), old, {
         olds: old,
-        project: (facts) => {
-            const cluster = clusterAfter(facts.cluster, earlier);
-            const restarts = inputs.role !== "worker" && needsUpgrade(old, inputs);
-            return restarts ? withoutDeadPredecessors(check, { ...facts, cluster }, "the controller") : cluster;
-        },
-        use: async ({ known, facts }, session) => {
+        project: ({ cluster }) => clusterAfter(cluster, earlier),
+        succession: (facts) => successionOf(run, facts),
+        use: async ({ known, facts, checksOf }, session) => {
             const { nodeName, host } = facts;
             if (known === undefined) return false;
             const plan = known.update;
@@ -36,17 +33,26 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 report.found("the host is unreachable, so the new settings are only stored");
                 return true;
             }
+            if (inputs.role !== "worker" && !isRefusal(plan) && plan.removeFirst !== undefined)
+                noteDeadNodes(check, facts, plan, "the controller");
             const circumstances = { after: earlier.after, isHostUnreachable: host === undefined };
             if (isRefusal(plan)) {
                 report.refused(UPDATE, inputs.host, plan, circumstances);
                 return false;
             }
-            report.found(describeUpdate(plan, nodeName, earlier.after));
+            const described = {
+                subject: UPDATE,
+                host: inputs.host,
+                description: describeUpdate(plan, nodeName, earlier.after),
+            };
+            if (!report.checked(described, await checksOf(plan, unknown), circumstances)) return false;
             const isRemoval = plan.kind === "rebuild";
             if (isRemoval ? plan.removal.steps.drain : plan.kind === "upgrade" && plan.drain) {
                 // A blocked upgrade is deferred before its drain.
                 const isTentative = plan.kind === "upgrade" && plan.blockers.length > 0;
-                const drain = { nodeName, settings: inputs.drain, isRemoval };
+                // An upgrade never continues after a failed drain.
+                const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
+                const drain = { nodeName, settings, isRemoval };
                 await report.drain(session.cluster.kube, drain, { ...circumstances, isTentative });
             }
             return (

@@ -1,16 +1,13 @@
 /** `PULUMI_MKE_PREVIEW=live`: runs the dry run for each planned change. It writes nothing to hosts or the cluster. */
-import { isDeepStrictEqual } from "node:util";
-import { defined } from "../basics/defined";
 import { ConnectionError } from "../basics/errors";
 import { FINDING_HELPER } from "../cluster/agreement";
 import { withLogins } from "../inputs/controllers";
-import { shareAddress } from "../model/addresses";
 import { type Bag, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
-import { checkBootstrap, checkCreate, checkHost, JOIN } from "./live-create";
+import { checkAfterReset, checkBootstrap, checkCreate, JOIN } from "./live-create";
 import { checkDelete } from "./live-delete";
 import { knownControllers, knownInputs, missingInputs } from "./live-inputs";
 import { checkRemoval, removalOf } from "./live-removal";
@@ -28,7 +25,8 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
     const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
     stepsOfRuns.set(run, steps);
     const report = new Report(resourceName(change.action === "delete" ? change : change.inputs));
-    const check = { run, steps, report };
+    const given = change.action === "delete" ? {} : change.inputs;
+    const check = { run, steps, report, unknown: Object.keys(given).filter((name) => holdsUnknown(given[name])) };
     if (change.action === "create") await previewCreate(check, change.kind, change.inputs);
     else if (change.action === "update") await previewUpdate(check, change);
     else if (change.action === "replace") await previewReplace(check, change);
@@ -60,17 +58,6 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?:
 function mayBootstrap({ program, controllers }: Run, given: Bag): boolean {
     const listed = knownControllers(given).map(({ host }) => host);
     return program.bootstraps(namedBy(given)) && controllers.clusterOf(listed) === undefined;
-}
-
-/** The host still runs the node that an earlier step removes, so only its preflight can be checked. */
-async function checkAfterReset(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs | undefined): Promise<false> {
-    const own = old !== undefined && shareAddress([old.host], [inputs.host]) ? old : undefined;
-    const connection = { ...defined({ hostKey: own?.hostKey }), ...inputs.connection };
-    const why = "it depends on the reset of the host";
-    if (own !== undefined && !isDeepStrictEqual(own.triggers, inputs.triggers)) {
-        check.report.notChecked(JOIN, `${why}, and changed \`triggers\` may replace the machine`);
-    } else await checkHost(check, { ...inputs, connection }, why, { k0sVersion: own?.k0sVersion });
-    return false;
 }
 
 async function previewUpdate(check: LiveCheck, { kind, inputs: given, old }: Change<"update">): Promise<void> {

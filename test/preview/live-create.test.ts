@@ -37,6 +37,33 @@ describe("the live preview of a new node", () => {
         await assert.rejects(scene.preview("c3", { cluster }), { topic: "quorum", message: /would be 3 controllers/ });
     });
 
+    it("fails for a name that an earlier new node takes, and warns if their cluster is unknown", async () => {
+        ["w1", "w2"].forEach((name) => scene.host(name, { hostName: "ubuntu" }));
+        await scene.preview("w1", { cluster: UNKNOWN });
+        assert.match(await scene.preview("w2", { cluster: UNKNOWN }), /^w2: warning: .* name would be taken/);
+        assert.equal(await scene.preview("w1"), "w1: live: joins the cluster as ubuntu");
+        await assert.rejects(scene.preview("w2"), { topic: "name-taken", message: /Node ubuntu belongs to/ });
+    });
+
+    it("only warns of files, which another resource of the run may provide", async () => {
+        scene.host("w1");
+        scene.sim.find("w1").files.write("/etc/motd", "theirs");
+        const files = { "/etc/motd": { content: "ours" } };
+        assert.match(await scene.preview("w1", { files }), /^w1: warning: .* would overwrite .*\/etc\/motd/);
+        scene.newRun();
+        const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/typo.yaml" } } } };
+        scene.host("c2");
+        assert.match(await scene.preview("c2", { k0sConfig }), /^c2: warning: .* exist neither .*typo\.yaml/m);
+    });
+
+    it("names the checks that need a write or an unknown input", async () => {
+        scene.host("w1");
+        assert.equal(
+            await scene.preview("w1", { k0s: { localPath: __filename }, mke: UNKNOWN }),
+            "w1: live: joins the cluster as w1 (not checked: MkeConfig, the transfer of k0s)",
+        );
+    });
+
     it("names what it cannot check, without a warning", async () => {
         ["w1", "w2"].forEach((name) => scene.host(name));
         scene.sim.find("w2").powerOff();

@@ -2,19 +2,22 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { UNKNOWN } from "../../provider/model/bag";
+import { K0S_VERSION } from "../world/sim";
 import { withEnvironment } from "../world/support/ssh-agent";
 import { addDatabase, LiveScene } from "./live-scene";
 
 const MUST_DRAIN = { drain: { onFailure: "fail" } };
+const OLDER = { k0s: "v1.36.2+k0s.0" };
+const UPGRADE = { upgrade: "in-place", k0s: { version: K0S_VERSION } };
 
 describe("the live preview of a replacement", () => {
     const scene = new LiveScene();
 
-    it("checks the removal first, then only the preflight of the host that it resets", async () => {
+    it("checks the removal first, then the join on the host as the reset leaves it", async () => {
         await scene.adopt(["w1"]);
         assert.match(
             await scene.preview("w1", { nodeName: "other" }),
-            /^w1: live: the removal of 10\.77\.0\.21 is permitted\nw1: live: the host passes preflight; .* reset of the host$/,
+            /^w1: live: the removal of 10\.77\.0\.21 is permitted\nw1: live: joins the cluster as other$/,
         );
         const unfit = scene.preview("w1", { nodeName: "other", preflight: { minCpus: 64 } });
         await assert.rejects(unfit, { name: "RefusedError", message: /CPUs: \d+ found, 64 required/ });
@@ -36,10 +39,10 @@ describe("the live preview of a replacement", () => {
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
     });
 
-    it("does not check a machine that changed triggers may replace", async () => {
+    it("only warns about a machine that changed triggers may replace", async () => {
         await scene.adopt(["w1"]);
         const output = await scene.preview("w1", { triggers: ["new image"], preflight: { minCpus: 64 } });
-        assert.match(output, /^w1: live: the join was not checked: .*`triggers` may replace the machine$/m);
+        assert.match(output, /^w1: warning: the join would be refused: CPUs: \d+ found, 64 required/m);
     });
 
     it("counts the successor before a controller leaves", async () => {
@@ -55,7 +58,10 @@ describe("the live preview of a replacement", () => {
     it("does not take a lone controller's replacement for the end of the cluster", async () => {
         await scene.adopt(["c1"], { onLastController: "reset" });
         const output = await scene.preview("c1", { host: scene.host("c2") });
-        assert.match(output, /^c1: live: joins .*\nc1: live: .* not checked: it depends on the join of 10\.77\.0\.12$/);
+        assert.match(
+            output,
+            /^c1: live: joins [^]*\nc1: live: .* not checked: it depends on the join of 10\.77\.0\.12$/,
+        );
     });
 
     it("assumes that a dead predecessor leaves first, if the program permits that @long", async () => {
@@ -72,7 +78,7 @@ describe("the live preview of a replacement", () => {
         );
         assert.match(
             output,
-            /^c3: live: first removes its predecessor 10\.77\.0\.13 .*\nc3: live: joins the cluster as c4$/,
+            /^c3: live: first removes its predecessor 10\.77\.0\.13 .*\nc3: live: joins the cluster as c4$/m,
         );
     }).timeout("3m");
 });
@@ -85,6 +91,44 @@ describe("the live preview of an update", () => {
         const controllers = [{ host: scene.host("c2"), connection: scene.sim.connectionArgs("c2") }];
         scene.sim.bootstrapController("c2");
         await assert.rejects(scene.preview("w1", { cluster: { controllers } }), { topic: "other-cluster" });
+    });
+
+    it("warns that a controller cannot restart beside a stopped one, unless the change needs no restart", async () => {
+        await scene.adopt(["c1", "c2", "c3"]);
+        scene.sim.find("c3").stopService();
+        scene.sim.advance(120);
+        const output = await scene.preview("c1", { installFlags: ["--debug"] });
+        assert.match(output, /^c1: warning: the update would be refused: etcd member c3 .* healthy/);
+        assert.match(await scene.preview("c2", { labels: { a: "b" } }), /^c2: live: repairs c2: label a .* missing$/);
+    });
+
+    it("warns of a missing file that k0s.yaml refers to, unless `files` provides it", async () => {
+        await scene.adopt(["c1"]);
+        const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/audit.yaml" } } } };
+        assert.equal(
+            await scene.preview("c1", { k0sConfig, files: { "/etc/audit.yaml": { content: "{}" } } }),
+            "c1: live: c1 is healthy and can be updated (not checked: the values in k0s.yaml)",
+        );
+        assert.match(
+            await scene.preview("c1", { k0sConfig, files: UNKNOWN }),
+            /^c1: live: c1 is healthy .*not checked: `files`, files that k0s\.yaml refers to/,
+        );
+        scene.newRun();
+        assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files: \/etc\/audit\.yaml/);
+    });
+
+    it("fails for a budget that holds an upgrade's drain, whatever `drain.onFailure` is", async () => {
+        await scene.adopt(["w1", "w2"], {}, OLDER);
+        addDatabase(scene.sim, "w1", 2);
+        await assert.rejects(scene.preview("w1", UPGRADE), { message: /budget shop\/db holds db-0/ });
+    });
+
+    it("only warns of that budget if an operator may release its pods", async () => {
+        await scene.adopt(["w1", "w2"], {}, OLDER);
+        addDatabase(scene.sim, "w1", 2, "Cluster");
+        const output = await scene.preview("w1", { ...UPGRADE, ...MUST_DRAIN });
+        assert.match(output, /^w1: live: upgrades w1 from .* \(not checked: the new k0s binary\)$/m);
+        assert.match(output, /^w1: warning: the drain .* unless an operator releases .* the operation fails$/m);
     });
 
     it("warns of an unreachable host, unless no change needs the host", async () => {

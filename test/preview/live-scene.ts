@@ -25,11 +25,12 @@ export function writesSince(sim: Simulation, since: number): string[] {
 }
 
 /** Adds a Ready pod with a local volume. Its budget requires `desiredHealthy` of two pods, of which one is healthy. */
-export function addDatabase(sim: Simulation, nodeName: string, desiredHealthy: number): void {
+export function addDatabase(sim: Simulation, nodeName: string, desiredHealthy: number, ownerKind = "ReplicaSet"): void {
     const { store } = sim.cluster;
     const metadata = { name: "db", namespace: "shop" };
+    const owner = { apiVersion: "apps/v1", kind: ownerKind, name: "db", uid: "db", controller: true };
     store.create(RESOURCES.pods, {
-        metadata: { ...metadata, name: "db-0", labels: { app: "db" } },
+        metadata: { ...metadata, name: "db-0", labels: { app: "db" }, ownerReferences: [owner] },
         spec: { nodeName, volumes: [{ name: "data", persistentVolumeClaim: { claimName: "db" } }] },
         status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] },
     });
@@ -70,15 +71,19 @@ export class LiveScene {
     }
 
     /** Adds running nodes to the cluster and the state, then starts a new run. */
-    async adopt(names: readonly string[], more: Bag = {}): Promise<void> {
+    async adopt(names: readonly string[], more: Bag = {}, hosts: Partial<HostOptions> = {}): Promise<void> {
         for (const name of names.filter((one) => one !== "c1")) {
-            this.host(name);
+            this.host(name, hosts);
             this.sim.addSettled(name, kindOf(name) === "worker" ? "worker" : "controller+worker");
         }
         for (const name of names) {
             const provider = kindOf(name) === "worker" ? worker : controller;
             this.state.set(name, (await created(provider, this.program(name, more))).outs);
         }
+        this.newRun();
+    }
+
+    newRun(): void {
         this.run = newRun();
     }
 

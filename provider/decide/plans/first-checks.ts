@@ -1,13 +1,11 @@
 import { defined } from "../../basics/defined";
-import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
-import { installOf, type Versions } from "../host/component-versions";
-import { preflightFor, preflightProblems } from "../host/preflight";
+import type { Versions } from "../host/component-versions";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
 import { exemptDeparting } from "../state/departing";
 import { exemptFromHealth, finishedLeave } from "./finish-removal";
-import type { AddPlan, RemovePlan } from "./plan-types";
+import type { RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 
@@ -17,19 +15,7 @@ export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans"
     readonly departures?: Departures;
 }
 
-/**
- * What the checks that a pipeline begins with would refuse now, for who wants to know before there is an operation. They look
- * again themselves; what passes by itself is waited for, and refuses nothing.
- */
-export function refuseToBeginAdd({ steps }: AddPlan, host: HostFacts, checked: Checked): Refusal | undefined {
-    const { cluster, nodeName, inputs } = checked;
-    if (steps.kind !== "join") return refuseVersions(checked);
-    const unfit = preflightProblems(host, preflightFor(inputs, cluster.helper.k0sVersion), inputs.role);
-    if (unfit.length > 0) return { ...refuse(unfit.join("; "), []), stage: "pre-flight" };
-    const installs = installOf(inputs, cluster);
-    return refuseVersions(checked, installs) ?? refuseUnstable(checked, { nodeNames: [nodeName], memberIds: [] });
-}
-
+/** What the first stages of a removal would refuse now. They wait for transient states, so those refuse nothing here. */
 export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusal | undefined {
     const { cluster, nodeName, inputs } = checked;
     const versions = refuseVersions(checked);
@@ -39,8 +25,8 @@ export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusa
 }
 
 /** Nothing else starts while versions move, repairs included. */
-export function refuseVersions(checked: Checked, installs?: Versions["installs"]): Refusal | undefined {
-    return checkGuards({ versions: { ...checked, ...defined({ installs }) } });
+export function refuseVersions(checked: Checked): Refusal | undefined {
+    return checkGuards({ versions: checked });
 }
 
 export function refuseUnstable(

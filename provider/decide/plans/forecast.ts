@@ -42,6 +42,11 @@ export function clusterAfter(cluster: ClusterFacts, { removed, joined }: Members
     };
 }
 
+/** Leaves out the members that `clusterAfter` has added: nothing listens on their ports yet. */
+export function withoutFutureMembers(cluster: ClusterFacts): ClusterFacts {
+    return { ...cluster, members: cluster.members.filter(({ id }) => id >= 0n) };
+}
+
 const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
 
 /** What is known about an operation besides the facts of its dry run. */

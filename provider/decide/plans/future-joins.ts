@@ -7,7 +7,7 @@ import { nameCollisions, refuseName, twinRefusal } from "../host/collisions";
 import { joinVersionProblems } from "../host/component-versions";
 import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, objectNameOf, peerAddressOf } from "../host/names";
-import { type ClockLook, preflightFor, preflightProblems } from "../host/preflight";
+import { preflightFor, preflightProblems } from "../host/preflight";
 import { futureCgroupV1Problems } from "../host/worker-config";
 import { type Refusal, refuse } from "./refusal";
 
@@ -17,24 +17,26 @@ export interface FutureNode {
     readonly inputs: NodeInputs;
     /** It has no source for k0s but the first controller. */
     readonly copiesBinary?: boolean;
-    /** By the first controller's clock. */
-    readonly look?: ClockLook;
 }
 
 /** Refusals by the address of their host. */
 export type JoinRefusals = readonly (readonly [string, Refusal])[];
 
 /** What the host alone shows; `version` and `k0sConfig` are the cluster's. */
-export function refuseUnfitHost(
-    { host, inputs, look }: FutureNode,
-    version: string,
-    k0sConfig: unknown,
-): Refusal | undefined {
-    const problems = [
-        ...preflightProblems(host, preflightFor(inputs, version), inputs.role, look),
+export function refuseUnfitHost(node: FutureNode, version: string, k0sConfig: unknown): Refusal | undefined {
+    const { host, inputs } = node;
+    const failed = preflightProblems(host, preflightFor(inputs, version), inputs.role);
+    return refuseHost(node, [...failed, ...platformProblems(node, version, k0sConfig)]);
+}
+
+function platformProblems({ host, inputs }: FutureNode, version: string, k0sConfig: unknown): string[] {
+    return [
         ...(host.init === "other" ? ["neither systemd nor OpenRC is running"] : []),
         ...futureCgroupV1Problems(host, inputs, inputs.k0s.version ?? version, k0sConfig),
     ];
+}
+
+function refuseHost({ host, inputs }: FutureNode, problems: readonly string[]): Refusal | undefined {
     if (problems.length === 0)
         return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
     const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
@@ -50,18 +52,25 @@ export function clonesAmong(hosts: readonly HostFacts[]): JoinRefusals {
     });
 }
 
-/** `joiners`: controllers first, as they join. Each is compared with the nodes before it. */
+/** What the plans of the joins would refuse. `joiners`: controllers first, as they join. Each is compared with the nodes before it. */
 export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], version: string): JoinRefusals {
     const own = joiners.flatMap((node, at) => {
         const earlier = [first, ...joiners.slice(0, at)];
         return [
-            refuseUnfitHost(node, version, first.inputs.k0sConfig),
+            refuseHost(node, platformProblems(node, version, first.inputs.k0sConfig)),
             refuseBinary(node, first.host, version),
             refuseAddress(node, earlier),
             refuseTakenName(node, earlier),
         ].flatMap((refusal) => (refusal === undefined ? [] : [[node.host.address, refusal] as const]));
     });
     return [...clonesAmong([first, ...joiners].map(({ host }) => host)), ...own];
+}
+
+/** The node's machine, address or name is that of another node which has not joined yet either. */
+export function refuseCollision(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
+    const clones = earlier.flatMap(({ host }) => clonesAmong([host, node.host]));
+    const refusal = clones[0]?.[1] ?? refuseAddress(node, earlier) ?? refuseTakenName(node, earlier);
+    return refusal && { ...refusal, topic: "name-taken", lookAgain: false };
 }
 
 /** One refusal for all hosts, so that they can be repaired in one round. */

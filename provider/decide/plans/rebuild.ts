@@ -1,11 +1,18 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
+import type { DepartingNode } from "../../model/intent";
 import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine } from "../state/identity";
 import { planAdd } from "./plan-add";
 import { planRemove } from "./plan-remove";
 import type { LeaveAlone, RemovalSituation, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
+
+/** What a rebuild removes before its join. */
+export interface RebuildRemoval {
+    readonly removal: RemovePlan;
+    readonly removeFirst?: readonly DepartingNode[];
+}
 
 /** What the node is called, and where, once it is added again. */
 export interface Again {
@@ -31,7 +38,7 @@ export function planRebuild(
         role,
         inputs,
         host: cleaned,
-        cluster: without(situation.cluster, removal),
+        cluster: clusterWithout(situation.cluster, removal),
         nodeName,
         peerAddress,
         ...(state?.token === undefined ? {} : { state: { token: state.token } }),
@@ -84,7 +91,7 @@ export function afterReset(host: HostFacts): HostFacts {
 }
 
 /** The cluster once the removal has ended. */
-function without(cluster: ClusterFacts, { member, object, node, controlNode }: RemovePlan): ClusterFacts {
+export function clusterWithout(cluster: ClusterFacts, { member, object, node, controlNode }: RemovePlan): ClusterFacts {
     return {
         ...cluster,
         members: cluster.members.filter(({ id }) => id !== member?.id),

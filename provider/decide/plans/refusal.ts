@@ -1,4 +1,4 @@
-import { RefusedError } from "../../basics/errors";
+import { type MkeError, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../model/topics";
 import { defined } from "../../basics/defined";
 
@@ -49,6 +49,13 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
 export const NOT_BEGUN_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
+
+/** The inverse of `refusedBy`, for a dry run that reports the error of a check. */
+export function refusalOf({ details: { stage, what, output = "", advice = "", topic } }: MkeError): Refusal {
+    const own = advice.replace(unchanged(true), "").replace(unchanged(false), "").trim();
+    const evidence = output.split("\n").filter((line) => line !== "");
+    return { ...refuse(what, evidence, topic), stage, ...(own !== "" && { advice: own }) };
+}
 
 /** The error that a refusal ends an operation with. */
 export function refusedBy(refusal: Refusal, host: string): RefusedError {

@@ -18,12 +18,20 @@ export interface Successor {
     readonly inputs: NodeInputs;
 }
 
+/** The node whose host is reset. */
+export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
+    readonly kubeletRootDir?: string | undefined;
+    readonly installedBinary: boolean;
+}
+
+/** True for the files that pulumi-mke put on the host, and for everything in the directories that a reset empties (safety.md 15). */
+export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubeletRootDir }: Predecessor): boolean {
+    const emptied = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
+    return host.marker?.put?.files.includes(path) === true || emptied.some((one) => path.startsWith(`${one}/`));
+}
+
 /** The host as the reset leaves it, and the inputs without the checks that only the reset can settle. */
-export function successorOnResetHost(
-    { host, inputs }: Successor,
-    old: Pick<NodeInputs, "dataDir" | "preflight"> & { readonly kubeletRootDir?: string | undefined },
-    { installedBinary }: { readonly installedBinary: boolean },
-): Successor {
+export function successorOnResetHost({ host, inputs }: Successor, old: Predecessor): Successor {
     const reset = afterReset(host);
     const keepsDataDir = host.data.dir === old.dataDir;
     const data = {
@@ -33,15 +41,8 @@ export function successorOnResetHost(
     };
     // The reset frees the space that the predecessor took after it had met the same threshold.
     const isFreed = keepsDataDir && Number(inputs.preflight.minDiskMiB) <= Number(old.preflight.minDiskMiB);
-    const isErased = (path: string): boolean =>
-        host.marker?.put?.files.includes(path) === true ||
-        [old.dataDir, "/etc/k0s"].some((directory) => path.startsWith(`${directory}/`));
     return {
-        host: { ...reset, data, binary: installedBinary ? undefined : host.binary },
-        inputs: {
-            ...inputs,
-            preflight: { ...inputs.preflight, ...(isFreed && { minDiskMiB: false }) },
-            files: Object.fromEntries(Object.entries(inputs.files).filter(([path]) => !isErased(path))),
-        },
+        host: { ...reset, data, binary: old.installedBinary ? undefined : host.binary },
+        inputs: { ...inputs, preflight: { ...inputs.preflight, ...(isFreed && { minDiskMiB: false }) } },
     };
 }

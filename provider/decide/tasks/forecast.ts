@@ -1,16 +1,17 @@
 import { kindOf } from "../../model/inputs";
-import { type Checked, refuseToBeginAdd, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
+import { type Checked, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
+import { type Succession, withoutNodes } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
 import { asAdopted } from "../state/as-adopted";
 import { markerOf, whichCluster } from "../state/identity";
 import { refuseRenamingRestart } from "../state/renamed";
 import { hasK0sData, unitOf } from "../state/scenario";
-import { type AddOnHost, decideAdd } from "./add";
+import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "./add";
 import { type Edit, expectsRestart } from "./changes";
-import type { Facts } from "./facts";
+import { type Facts, withoutDead } from "./facts";
 import { decideDelete, type EndOfCluster, type Removal } from "./remove";
-import { decideRepair, type UpdatePlan } from "./update";
+import { decideRepair, needsAllVoters, type UpdatePlan } from "./update";
 import { decideUpgrade, type UpgradePlan } from "./upgrade";
 
 /** What create, update and delete would plan on a host now. */
@@ -36,19 +37,32 @@ interface Resource {
     /** The token of a new resource. */
     readonly token: string;
     readonly edit: Edit | undefined;
+    /** What the program has given up. Without it, no dead node is removed first. */
+    readonly succession?: Succession | undefined;
 }
 
-export function forecast(current: Facts, { isStored, token, edit }: Resource): Forecast {
-    const create = decideAdd({ ...current, state: { token }, isNew: true });
+export function forecast(current: Facts, { isStored, token, edit, succession }: Resource): Forecast {
+    const add = (facts: Facts): AddOnHost | Refusal =>
+        succession ? decideSuccession(facts, succession) : decideAdd(facts);
+    const create = add({ ...current, state: { token }, isNew: true });
     const owned = isStored ? { facts: current, owner: current.inputs.owner } : asOwner(current, token);
     if (owned === undefined) return { create, known: undefined, lookAgain: create.lookAgain };
     const { facts } = owned;
-    const update = facts.state.status === "joining" ? decideAdd(facts) : decideUpgrade(facts, edit);
+    const update = facts.state.status === "joining" ? add(facts) : decideChange(facts, edit, succession);
     return {
         create,
         known: { ...owned, update, repair: decideRepair(facts), remove: decideDelete(facts) },
         lookAgain: update.lookAgain,
     };
+}
+
+/** A controller's restart or rejoin first removes the dead nodes that block it (safety.md 25). */
+function decideChange(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | UpgradePlan | Refusal {
+    const decide = (assumed: Facts): UpdatePlan | UpgradePlan | Refusal => decideUpgrade(assumed, edit);
+    if (succession === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
+    return withoutDead<UpdatePlan | UpgradePlan>(facts, succession, decide, (plan) =>
+        plan.kind === "upgrade" ? plan.blockers.length === 0 : needsAllVoters(plan),
+    );
 }
 
 /** Without state, the host's marker identifies the owner. A node without a marker is treated as if it had been adopted. */
@@ -65,16 +79,17 @@ function asOwner(facts: Facts, token: string): Pick<OfOwner, "facts" | "owner"> 
     return { facts: { ...facts, state, ...adopted }, owner: undefined };
 }
 
-/** Applies the checks that each pipeline makes before its first change. */
+/** Applies those of each pipeline's first checks that need only facts. A join has its own list. */
 export function afterFirstChecks(
     { create, known, lookAgain }: Forecast,
     checked: Checked & Pick<Facts, "inputs">,
 ): Forecast {
     const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
-        isRefusal(plan) ? plan : (refuseToBeginAdd(plan, plan.host, checked) ?? plan);
+        isRefusal(plan) || isJoin(plan) ? plan : (refuseVersions(checked) ?? plan);
     const beginUpdate = (plan: OfOwner["update"]): OfOwner["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
-        if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, checked) ?? plan;
+        const cluster = withoutNodes(checked.cluster, plan.removeFirst ?? []);
+        if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, { ...checked, cluster }) ?? plan;
         if (plan.kind !== "repair") return refuseVersions(checked) ?? plan;
         const restarts = expectsRestart(checked.inputs, plan.host, plan.changes);
         const renamed = restarts ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;

@@ -1,5 +1,4 @@
 /** Inspects the hosts that will join a new cluster, before it is created. Changes nothing. */
-import type { HostView } from "../../adapters/host";
 import { Deadline } from "../../basics/deadline";
 import { MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
@@ -19,6 +18,7 @@ import { closedAmong, type Endpoint, OPEN_PORTS, pathsToFirst } from "../../stag
 import { hasOwnSource } from "../../stages/files/stage-binary";
 import type { Machine } from "../../stages/operation";
 import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
+import { dryRunWithoutCluster } from "../create/candidate";
 import { openDependent } from "../reconcile/dependents";
 import { probePaths } from "../reconcile/layout";
 import { logOf } from "../reconcile/target";
@@ -26,8 +26,7 @@ import { logOf } from "../reconcile/target";
 const PARALLEL_HOSTS = 64;
 
 /** A host that responds and has no k0s. Others are left to their own joins: they may still be booting, or leaving another cluster. */
-export interface Joiner extends FutureNode {
-    readonly target: HostView;
+export interface Joiner extends FutureNode, Machine {
     /** When its probe began and ended, by this process's clock. */
     readonly probed: readonly [number, number];
 }
@@ -54,14 +53,19 @@ export async function refuseJoiners(
     const began = Date.now();
     const { clock } = await target.probe(probePaths(inputs), commandDeadline());
     const [least, most] = [clock * 1000 - Date.now(), clock * 1000 - began];
-    const timed = joiners.map((joiner) => ({
-        ...joiner,
-        look: { asked: joiner.probed[0] + least, answered: joiner.probed[1] + most },
-    }));
+    const queue = new Queue(PARALLEL_HOSTS);
+    const unfit = await Promise.all(
+        joiners.map(async (joiner): Promise<JoinRefusals> => {
+            const look = { asked: joiner.probed[0] + least, answered: joiner.probed[1] + most };
+            const cluster = { version, config: inputs.k0sConfig, look };
+            const { failed } = await queue.run(() => dryRunWithoutCluster(joiner, cluster));
+            return failed.map(({ refusal }) => [joiner.host.address, refusal]);
+        }),
+    );
     // The hook may open the ports.
     const blocked =
         inputs.hooks.beforeAdd.length > 0 ? [] : await blockedJoiners({ target, inputs, peerAddress }, joiners);
-    return refuseFutureJoins([...joinRefusals({ host, inputs }, timed, version), ...blocked]);
+    return refuseFutureJoins([...unfit.flat(), ...joinRefusals({ host, inputs }, joiners, version), ...blocked]);
 }
 
 async function blockedJoiners(first: Endpoint, joiners: readonly Joiner[]): Promise<JoinRefusals> {

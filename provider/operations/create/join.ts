@@ -5,7 +5,7 @@ import { removedIn } from "../../cluster/removed-controllers";
 import { resourceId } from "../../decide/host/names";
 import { unsealedWarning } from "../../decide/plans/bootstrap";
 import type { AddPlan, LeaveAlone } from "../../decide/plans/plan";
-import { permissionAdvice, predecessorsOf, type Succession, withoutNodes } from "../../decide/plans/predecessors";
+import { permissionAdvice, predecessorsOf, type Succession } from "../../decide/plans/predecessors";
 import { type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
@@ -15,11 +15,10 @@ import type { KnownSettings, Origin } from "../../model/host";
 import type { FoundOutputs } from "../../model/outputs";
 import { completeController } from "../../pipelines/add-controller";
 import { addNode } from "../../pipelines/add-node";
-import { checkBeforeJoin } from "../../pipelines/before-join";
+import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { undoJoin } from "../../pipelines/undo-join";
 import type { Run } from "../../run/run";
 import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
-import { planConfiguration } from "../../stages/files/sync-configuration";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, foundHalfMade } from "../found";
@@ -29,6 +28,7 @@ import { successionOf } from "../reconcile/remove-dead";
 import type { Node } from "../reconcile/session";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
+import { plannedJoin } from "./candidate";
 import { warnOfTightLimit } from "./controller-limit";
 import type { Prefetch } from "./prefetch";
 
@@ -61,7 +61,7 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined
             if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
             await options.prefetch?.beforeJoin(round);
         },
-        beforeRemovingDead: checkSuccessor,
+        beforeRemovingDead: (round) => checkSuccessor(options, round),
         apply: (round) => (isJoin(round.plan) ? succeed : add)(options, round),
     };
 }
@@ -83,15 +83,10 @@ function planAgain(options: JoinOptions, round: PoolRound): Promise<Round<AddOnH
 }
 
 /** Nothing is removed for a host that could not join afterwards. An interrupted join has passed these checks already. */
-async function checkSuccessor(round: Round<AddOnHost>): Promise<void> {
-    const { session, facts, plan } = round;
-    if (plan.undo !== undefined) return;
-    const operation = hostOperationOf(round, {
-        clusterFacts: withoutNodes(facts.cluster, plan.removeFirst ?? []),
-        isRepair: true,
-    });
-    await checkBeforeJoin(operation, controllersOf(operation, session.run));
-    if (operation.kind === "controller") await planConfiguration(operation);
+async function checkSuccessor({ prefetch }: JoinOptions, round: Round<AddOnHost>): Promise<void> {
+    if (round.plan.undo !== undefined) return;
+    const [operation, context] = plannedJoin(round);
+    await checkAheadOfJoin({ ...operation, prefetched: prefetch?.pathFor(operation) }, context);
 }
 
 /** Joins a node that may be the successor of a dead one (safety.md 25). */

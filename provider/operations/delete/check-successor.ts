@@ -5,13 +5,14 @@ import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { readCluster } from "../../cluster/cluster-view";
 import { nodeNameOf, peerAddressOf } from "../../decide/host/names";
-import { refuseUnstable } from "../../decide/plans/first-checks";
+import type { Skipped } from "../../decide/plans/dependents";
 import { withoutNodes } from "../../decide/plans/predecessors";
 import { isRefusal, type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
 import { clusterAfterRemoval, successorOnResetHost } from "../../decide/plans/reuse-host";
 import { isServing } from "../../decide/state/dead";
 import { isOtherMachine } from "../../decide/state/identity";
-import { decideSuccession, isJoin } from "../../decide/tasks/add";
+import { type AddOnHost, decideSuccession, isJoin } from "../../decide/tasks/add";
+import type { Facts } from "../../decide/tasks/facts";
 import { NO_LOCK } from "../../lock/no-lock";
 import { addressesOf, shareAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
@@ -21,10 +22,11 @@ import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { type FutureJoin, futureJoin, withoutErasedFiles } from "../create/candidate";
 import { recordAdd } from "../create/join";
 import { factsOf } from "../reconcile/facts";
 import { followMkeLayout } from "../reconcile/layout";
-import { controllersOf, hostOperationOf } from "../reconcile/operation";
+import { hostOperationOf } from "../reconcile/operation";
 import { CLUSTER_SECONDS } from "../reconcile/probe-host";
 import { withReplacedHosts } from "../reconcile/probe-others";
 import { successionOf } from "../reconcile/remove-dead";
@@ -37,19 +39,50 @@ export async function servesNow(node: Node): Promise<boolean> {
     return cluster === undefined || isServing(node.state, cluster);
 }
 
-/** Fails if the successor could not join. `serves`: the predecessor is healthy, so its host is expected to respond. */
-export async function checkSuccessor(run: Run, old: NodeOutputs, inputs: NodeInputs, serves: boolean): Promise<void> {
+export interface Replacement {
+    readonly run: Run;
+    readonly old: NodeOutputs;
+    /** The successor's. */
+    readonly inputs: NodeInputs;
+    /** The predecessor is healthy, so its host is expected to respond. */
+    readonly serves: boolean;
+    /** The cluster as the replacement will find it; default: as it is now. */
+    readonly project?: (cluster: ClusterFacts) => ClusterFacts;
+}
+
+/** `join` is undefined if the successor adopts a node. */
+export interface PlannedSuccessor {
+    readonly facts: Facts;
+    readonly plan: AddOnHost;
+    readonly join: FutureJoin | undefined;
+}
+
+/** Plans the successor's join as if the predecessor had been removed and reset. `use` runs while the session is open. */
+export function withSuccessor<T>(
+    replacement: Replacement,
+    use: (successor: PlannedSuccessor | Refusal | Skipped) => Promise<T>,
+): Promise<T> {
+    const { run, old, inputs, serves } = replacement;
     const isSameAddress = shareAddress([inputs.host], [old.host]);
     const node: Node = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
+    return withSession(node, async (session) => {
+        // The removal refuses to destroy the cluster.
+        if (session.isAlone) return use({ skipped: "its predecessor is the only controller" });
+        const host = await probe(session, serves);
+        // Without the old machine at its address, the removal resets nothing.
+        if (host === undefined) return use({ skipped: "the host is unreachable, or has another SSH host key" });
+        if (isSameAddress && !isMachineOf(old, host)) return use({ skipped: "another machine has its address" });
+        return use(await planSuccessor(session, replacement, host));
+    });
+}
+
+/** Fails if the successor could not join. */
+export async function checkSuccessor(run: Run, old: NodeOutputs, inputs: NodeInputs, serves: boolean): Promise<void> {
     try {
-        await withSession(node, async (session) => {
-            // The removal refuses to destroy the cluster.
-            if (session.isAlone) return;
-            const host = await probe(session, serves);
-            const isSameMachine = host !== undefined && isMachineOf(old, host);
-            // Without the old machine at its address, the removal resets nothing.
-            if (host === undefined || (isSameAddress && !isSameMachine)) return;
-            await checkJoin(session, old, host, isSameMachine);
+        await withSuccessor({ run, old, inputs, serves }, async (successor) => {
+            if ("skipped" in successor) return;
+            if (!("plan" in successor)) throw refusedBy(successor, inputs.host);
+            if (successor.join !== undefined) await checkAheadOfJoin(...successor.join);
         });
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
@@ -82,37 +115,39 @@ function isMachineOf(old: NodeOutputs, facts: HostFacts): boolean {
     return shareAddress(addressesOf(facts), [old.host, old.peerAddress ?? old.host]) && !isOtherMachine(facts, old);
 }
 
-async function checkJoin(opened: Session, old: NodeOutputs, probed: HostFacts, isSameMachine: boolean): Promise<void> {
+async function planSuccessor(
+    opened: Session,
+    { old, project }: Replacement,
+    probed: HostFacts,
+): Promise<PlannedSuccessor | Refusal> {
     const { run } = opened;
-    const cluster = clusterAfterRemoval(await withReplacedHosts(opened, await clusterOf(opened)), old);
+    const current = await withReplacedHosts(opened, await clusterOf(opened));
+    const cluster = clusterAfterRemoval(project?.(current) ?? current, old);
     const found = await followMkeLayout(opened.target, { ...opened, clusterFacts: cluster }, probed);
-    const { host, inputs } = isSameMachine
-        ? successorOnResetHost({ host: found, inputs: opened.inputs }, { ...inputsOf(old), ...old.directories }, old)
-        : { host: found, inputs: opened.inputs };
+    const predecessor = { ...inputsOf(old), ...old.directories, installedBinary: old.installedBinary };
+    const isReset = isMachineOf(old, probed);
+    const asFound = { host: found, inputs: opened.inputs };
+    const { host, inputs } = isReset ? successorOnResetHost(asFound, predecessor) : asFound;
     const session = { ...opened, inputs };
     const address = peerAddressOf(host, inputs, [old.peerAddress ?? old.host]);
-    if (!address.ok) throw refusedBy({ ...refuse(address.why, []), advice: "Correct `privateAddress`." }, inputs.host);
+    if (!address.ok) return { ...refuse(address.why, []), advice: "Correct `privateAddress`." };
     const facts = factsOf(session, { host, cluster, nodeName: nodeNameOf(host, inputs), peerAddress: address.address });
     const plan = refuseWithoutHelper(session) ?? decideSuccession(facts, successionOf(run, facts));
     recordAdd(run, facts, plan);
-    if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
-    if (!isJoin(plan)) return;
-    // A controller's removal makes this check itself, and a join that may remove dead nodes tolerates them.
-    const checksBystanders = inputs.role === "worker" && !mayRemoveDead(inputs);
-    const unstable =
-        checksBystanders &&
-        refuseUnstable(
-            { inputs, cluster, departures: run.departures(cluster.helper.clusterId) },
-            { nodeNames: [], memberIds: [] },
-        );
-    if (unstable) throw refusedBy(unstable, inputs.host);
-    const operation = hostOperationOf(
-        { session, facts, plan, held: NO_LOCK },
-        { clusterFacts: withoutNodes(cluster, plan.removeFirst ?? []) },
-    );
+    if (isRefusal(plan)) return plan;
+    if (!isJoin(plan)) return { facts, plan, join: undefined };
     // Bound to the machine as it is now, with its marker.
-    const target = opened.target.onMachine(machineOf(found));
-    await checkAheadOfJoin({ ...operation, target }, inputs.role === "worker" ? [] : controllersOf(operation, run));
+    const machine = opened.target.onMachine(machineOf(found));
+    const target = isReset ? withoutErasedFiles(machine, found, predecessor) : machine;
+    const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
+    const operation = hostOperationOf({ session, facts, plan, held: NO_LOCK }, { clusterFacts });
+    return { facts, plan, join: futureJoin({ ...operation, target }, run) };
+}
+
+/** A controller's removal checks the other Nodes itself when its turn comes, and a join that may remove dead nodes tolerates them. */
+function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
+    if (inputs.role === "worker" && !mayRemoveDead(inputs)) return cluster;
+    return { ...cluster, nodes: cluster.nodes.filter(({ ready }) => ready) };
 }
 
 /** The running node can name other controllers; after its reset, only the program and the state can. */

@@ -6,12 +6,14 @@ import {
     topicAmong,
     withNodeTolerance,
 } from "../../decide/state/cluster-health";
-import { unchanged } from "../../decide/plans/refusal";
+import { refuseUnstable } from "../../decide/plans/first-checks";
+import { refusedBy, unchanged } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { LOCK_NAMESPACE, LOCK_SELECTOR, TransitionWatch } from "../../lock";
+import { NO_LOCK } from "../../lock/no-lock";
 import { counted } from "../../basics/text";
 import { nodeNamed } from "../../model/named";
 import type { Topic } from "../../model/topics";
@@ -23,12 +25,16 @@ import { exemptForRepair } from "../../decide/state/dead";
 /**
  * Nothing starts on a cluster that is not healthy (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check"). What passes
  * by itself, such as the wobble of a fresh Node, is waited out; the target never counts, nor do Nodes that other operations
- * add or remove at the same time.
+ * add or remove at the same time. Without a lock, it checks the facts that the operation was planned on, and does not wait.
  */
 export const requireStableCluster = stage(
     "checking the cluster",
     ({ timeouts }) => timeouts.ready,
     async (operation: Operation, exempt: Exempt, deadline: Deadline) => {
+        if (operation.held === NO_LOCK) {
+            requireStableFacts(operation, exempt);
+            return;
+        }
         const watch = watchOthers(operation);
         let isFirst = true;
         await waitFor<true>({
@@ -51,6 +57,12 @@ export const requireStableCluster = stage(
         });
     },
 );
+
+function requireStableFacts({ inputs, clusterFacts: cluster, isRepair, departures }: Operation, own: Exempt): void {
+    const exempt = isRepair === true ? exemptForRepair(own, cluster) : own;
+    const unstable = refuseUnstable({ inputs, cluster, departures: departures() }, exempt);
+    if (unstable !== undefined) throw refusedBy({ ...unstable, stage: "checking the cluster" }, inputs.host);
+}
 
 /**
  * After a membership change: every other member of the baseline is still there and healthy, nothing else came or went, and

@@ -4,20 +4,26 @@ import { type ClockLook, preflightFor, preflightProblems } from "../../decide/ho
 import { unchanged } from "../../decide/plans/refusal";
 import { RefusedError } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
-import type { HostOperation, Machine } from "../operation";
+import type { Installation, Machine } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
+/** A host that is about to join, as far as that can be checked without its cluster. */
+export interface Candidate extends Installation {
+    readonly cluster: Installation["cluster"] & {
+        readonly helperFacts: { readonly k0sVersion: string };
+        readonly kube?: Kube;
+    };
+    /** Without `cluster.kube`: when the host was probed, by the clock of the future API server. */
+    readonly look?: ClockLook;
+}
+
 /** Host-level checks of a host that is about to receive a fresh k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes nothing. */
-export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    const { inputs } = operation;
-    const { host, look } = await lookAtClock(operation, operation.cluster.kube, deadline);
-    const problems = preflightProblems(
-        host,
-        preflightFor(inputs, operation.cluster.helperFacts.k0sVersion),
-        inputs.role,
-        look,
-    );
+export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Candidate, deadline: Deadline) => {
+    const { inputs, hostFacts, cluster } = operation;
+    const { host, look = operation.look } =
+        cluster.kube === undefined ? { host: hostFacts } : await lookAtClock(operation, cluster.kube, deadline);
+    const problems = preflightProblems(host, preflightFor(inputs, cluster.helperFacts.k0sVersion), inputs.role, look);
     if (problems.length > 0) {
         throw new RefusedError({
             stage: "pre-flight",

@@ -27,23 +27,25 @@ function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOp
     return binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperFacts.k0sVersion);
 }
 
+/** True if the join would fetch k0s from a source that has not been proven yet. */
+export function needsTransfer(operation: HostOperation): boolean {
+    return operation.prefetched === undefined && lacksBinary(operation) && !canCopyFromHelper(operation);
+}
+
 /** Only a complete transfer proves a URL or a checksum. The copy is deleted again, because the reset would delete it too. */
-export const tryBinarySource = onlyWhere(
-    (operation: HostOperation) => lacksBinary(operation) && !canCopyFromHelper(operation),
-    stage(
-        "verifying the k0s source",
-        ({ timeouts }) => timeouts.binary,
-        async (operation: HostOperation, deadline: Deadline) => {
-            const { inputs, target, cluster } = operation;
-            const path = prefetchPath(inputs);
-            await putJoinBinary(operation, path, deadline);
-            const found = await target.k0sVersion(path, deadline);
-            await target.removeFiles([path], deadline);
-            const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
-            if (found !== wanted) throw wrongVersion(operation, found, wanted);
-            return wanted;
-        },
-    ),
+export const tryBinarySource = stage(
+    "verifying the k0s source",
+    ({ timeouts }) => timeouts.binary,
+    async (operation: HostOperation, deadline: Deadline) => {
+        const { inputs, target, cluster } = operation;
+        const path = prefetchPath(inputs);
+        await putJoinBinary(operation, path, deadline);
+        const found = await target.k0sVersion(path, deadline);
+        await target.removeFiles([path], deadline);
+        const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+        if (found !== wanted) throw wrongVersion(operation, found, wanted);
+        return wanted;
+    },
 );
 
 function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: HostOperation): boolean {

@@ -261,15 +261,20 @@ async function argumentsAfter(
     return argumentsIn(content, init) ?? [];
 }
 
-/** Only a controller that joins gets files from another one: to one that runs nobody brings them. */
-async function requireFiles(operation: HostOperation, { content }: PlannedContent, deadline: Deadline): Promise<void> {
+/** A running controller receives no files from its helper. `pending`: paths that the update has yet to write. */
+export async function requireFiles(
+    operation: HostOperation,
+    { content }: PlannedContent,
+    deadline: Deadline,
+    pending: readonly string[] = [],
+): Promise<void> {
     const { target, inputs } = operation;
     const references = await fileReferences(target, parseK0sYaml(content), inputs.dataDir, deadline);
     if (references.length === 0) return;
     const paths = references.map(({ path }) => path);
     const found = await target.material.describe(paths, deadline);
     const absent = found.filter(({ kind }) => kind === "absent").map(({ path }) => path);
-    const missing = references.filter(({ path }) => absent.includes(path));
+    const missing = references.filter(({ path }) => absent.includes(path) && !pending.includes(path));
     if (missing.length === 0) return;
     const names = missing.map(({ path, from }) => `${path} (${from})`).join(", ");
     const advice =

@@ -1,3 +1,4 @@
+import type { Host } from "../../adapters/host";
 import { DROP_INS, registrySettings } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
@@ -10,22 +11,31 @@ import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking inherited drop-ins";
 
-/** A new controller copies its helper's registry drop-ins. With one for containerd 1, k0s 1.36 would exit after it has joined etcd. */
+/**
+ * A new controller keeps the drop-ins on its host, and copies its helper's registry drop-ins. With one for containerd 1, k0s 1.36 would
+ * exit after it has joined etcd.
+ */
 export const checkInheritedDropIns = onlyWhere(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, _: VersionChange, deadline: Deadline) => {
         const { cluster, inputs, target } = operation;
-        const { helper } = cluster;
-        for (const path of (await helper.material.list(DROP_INS, deadline)).filter(isContainerdDropIn)) {
-            if (path in inputs.files || (await target.exists(path, deadline))) continue;
-            const content = (await helper.readFile(path, deadline))?.toString("utf8") ?? "";
+        const dropInsOn = async (host: Host): Promise<string[]> =>
+            (await host.material.list(DROP_INS, deadline)).filter(isContainerdDropIn);
+        const own = await dropInsOn(target);
+        for (const path of new Set([...own, ...(await dropInsOn(cluster.helper))])) {
+            if (path in inputs.files) continue;
+            const isOwn = own.includes(path);
+            const content = (await (isOwn ? target : cluster.helper).readFile(path, deadline))?.toString("utf8") ?? "";
             const problem = dropInProblem(path, content);
-            if (problem === undefined || !(await registrySettings(path, content)).hasRegistries) continue;
+            if (problem === undefined || (!isOwn && !(await registrySettings(path, content)).hasRegistries)) continue;
+            const fix = isOwn
+                ? "Convert or remove the file on the host."
+                : "Add the converted file to `files` under the same path.";
             throw new RefusedError({
                 stage: STAGE,
                 host: target.address,
-                what: `the join would copy a drop-in from ${helper.address}: ${problem}`,
-                advice: `${unchanged(operation.begunBefore)} Add the converted file to \`files\` under the same path.`,
+                what: isOwn ? problem : `the join would copy a drop-in from ${cluster.helper.address}: ${problem}`,
+                advice: `${unchanged(operation.begunBefore)} ${fix}`,
                 topic: "upgrade-refused",
             });
         }

@@ -10,5 +10,6 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "k0s-version",
     "sha256",
     "file-size",
+    "unknown-names",
     "check-reset",
 ]);

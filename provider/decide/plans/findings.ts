@@ -1,0 +1,17 @@
+/** What the checks of a dry run found. */
+import type { Refusal } from "./refusal";
+
+export interface FailedCheck {
+    readonly refusal: Refusal;
+    /** Another resource of the same program may remove the cause. */
+    readonly isExternal: boolean;
+}
+
+export interface Findings {
+    readonly failed: readonly FailedCheck[];
+    /** Names of the checks that apply and did not run. */
+    readonly unchecked: readonly string[];
+    readonly warnings: readonly string[];
+}
+
+export const NO_FINDINGS: Findings = { failed: [], unchecked: [], warnings: [] };

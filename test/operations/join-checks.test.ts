@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import { completeInputs } from "../../provider/inputs/check";
+import type { Bag } from "../../provider/model/bag";
+import { dryRunBootstrap } from "../../provider/operations/bootstrap/first-controller";
+import { checkSuccessor } from "../../provider/operations/delete/check-successor";
+import { dryRun } from "../../provider/operations/dry-run";
+import type { NodeOutputs } from "../../provider/state/outputs";
+import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
+import { created, programOf } from "../world/sim/program-of";
+import { controller, newRun } from "../world/support/provider";
+import { DROP_IN, LEGACY_DROP_IN, upgradeTo } from "../world/support/upgrade";
+
+const auditPolicy = (path: string): Bag => ({
+    k0sConfig: { spec: { api: { extraArgs: { "audit-policy-file": path } } } },
+});
+
+describe("the checks of a join", function () {
+    this.timeout("2m");
+    let sim: Simulation;
+
+    afterEach(async () => {
+        closeAll();
+        newRun();
+        await sim.close();
+    });
+
+    /** c1 and c2 are controllers, and c3 is blank. */
+    async function start(k0s = K0S_VERSION): Promise<void> {
+        newRun();
+        sim = await startSimulation({ speed: 40, wobble: false });
+        for (const name of ["c1", "c2"]) sim.host(name, { address: `10.77.0.1${name.slice(1)}`, k0s });
+        sim.host("c3", { address: "10.77.0.13" });
+        sim.bootstrapController("c1");
+        sim.addSettled("c2", "controller+worker");
+    }
+
+    async function adopt(name: string): Promise<NodeOutputs> {
+        return (await created(controller, programOf(sim, name))).outs as unknown as NodeOutputs;
+    }
+
+    describe("before a delete-first replacement", () => {
+        const check = (old: NodeOutputs, more: Bag): Promise<void> =>
+            checkSuccessor(newRun(), old, completeInputs("controller", programOf(sim, "c2", more)), true);
+
+        it("refuse a k0s.yaml that refers to a file which is missing, or which the reset deletes", async () => {
+            await start();
+            const old = await adopt("c2");
+            for (const path of ["/etc/k0s/kept.yaml", "/var/lib/k0s/erased.yaml"]) sim.find("c2").files.write(path, "");
+            await check(old, auditPolicy("/etc/k0s/kept.yaml"));
+            for (const path of ["/etc/k0s/typo.yaml", "/var/lib/k0s/erased.yaml"])
+                await assert.rejects(check(old, auditPolicy(path)), { message: new RegExp(`exist neither .*${path}`) });
+        });
+
+        it("let `files` replace only what the reset deletes, and read each source", async () => {
+            await start();
+            const old = await adopt("c2");
+            const [kept, erased] = ["/etc/k0s/kept.yaml", "/var/lib/k0s/erased.yaml"];
+            for (const path of [kept, erased]) sim.find("c2").files.write(path, "old");
+            await check(old, { files: { [erased]: { content: "new" } } });
+            await assert.rejects(check(old, { files: { [kept]: { content: "new" } } }), { message: /would overwrite/ });
+            await assert.rejects(check(old, { files: { [erased]: { source: "/no/such/file" } } }), {
+                message: /cannot be read/,
+            });
+        });
+
+        it("refuse k0s 1.36 beside a drop-in for containerd 1, on the helper or on the host", async () => {
+            await start("v1.35.4+k0s.0");
+            const old = await adopt("c2");
+            const upgrade = upgradeTo(sim, K0S_VERSION);
+            await check(old, upgrade);
+            sim.find("c1").files.write(
+                DROP_IN,
+                `${LEGACY_DROP_IN}[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/certs.d"\n`,
+            );
+            await assert.rejects(check(old, upgrade), { topic: "upgrade-refused", message: /would copy a drop-in/ });
+            sim.find("c2").files.write(DROP_IN, LEGACY_DROP_IN);
+            await assert.rejects(check(old, upgrade), { topic: "upgrade-refused", message: /Convert or remove/ });
+        });
+    });
+
+    it("refuse in a dry run what the join refuses", async () => {
+        await start();
+        const plan = async (more: Bag = {}): Promise<string> => {
+            const inputs = completeInputs("controller", programOf(sim, "c3", more));
+            const { create } = await dryRun(newRun(), inputs, undefined);
+            return create.kind === "refuse" ? create.what : create.steps.kind;
+        };
+        assert.equal(await plan(), "join");
+        assert.match(await plan({ preflight: { minCpus: 64 } }), /^CPUs: \d+ found/);
+        assert.match(await plan(auditPolicy("/etc/k0s/typo.yaml")), /exist neither .*typo\.yaml/);
+        const { address } = sim.host("c4", { address: "10.77.0.14", clockSkew: 3600 });
+        assert.match(await plan({ host: address, connection: sim.connectionArgs("c4") }), /^its clock is \d+ s ahead/);
+    });
+
+    it("refuse a bootstrap if `files` conflicts on a host that joins later", async () => {
+        newRun();
+        sim = await startSimulation({ speed: 40 });
+        const { address } = sim.host("c1", { address: "10.77.0.11" });
+        sim.host("w1", { address: "10.77.0.21" }).files.write("/etc/motd", "theirs");
+        const cluster = { controllers: [{ host: address, connection: sim.connectionArgs("c1") }] };
+        const first = completeInputs("controller", programOf(sim, "c1", { cluster, k0s: { version: K0S_VERSION } }));
+        const files = { "/etc/motd": { content: "ours" } };
+        const plan = await dryRunBootstrap(first, [completeInputs("worker", programOf(sim, "w1", { cluster, files }))]);
+        assert.match(
+            plan.kind === "refuse" ? plan.evidence.join() : plan.kind,
+            /^10\.77\.0\.21: `files` would overwrite/,
+        );
+    });
+});
