@@ -26,6 +26,22 @@ export class Clients {
         return new Clients(pods.map(({ name }) => name));
     }
 
+    /** Replaces any earlier clients, and asserts that a new pod on each worker reaches the Service by name. */
+    static async assertReachable(controller: Machine, workers: readonly Machine[]): Promise<void> {
+        await Clients.stop(controller);
+        const { pods } = await Clients.start(controller, workers);
+        for (const pod of pods)
+            await eventually(START_SECONDS, async () =>
+                assert.equal((await requestsOf(pod, controller)).at(-1)?.response, "hello"),
+            );
+        await Clients.stop(controller);
+    }
+
+    /** The Service and its pods stay. */
+    private static async stop(controller: Machine): Promise<void> {
+        await on(controller, "k0s kubectl delete daemonset client --ignore-not-found --cascade=foreground");
+    }
+
     /** Asserts that `kubectl logs` works through every controller, and that no request has failed since the start. */
     async assertServed(controllers: readonly Machine[]): Promise<void> {
         for (const pod of this.pods) {

@@ -42,6 +42,7 @@ spec:
   template:
     metadata: { labels: { app: client } }
     spec:
+      terminationGracePeriodSeconds: 1
       containers:
         - name: client
           image: lab-tools:1

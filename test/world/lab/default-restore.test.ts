@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { after, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
 import { temporaryFolder } from "../support/program";
 import { assertCluster, eventually } from "./checks";
+import { Clients } from "./client";
 import {
     addMachine,
     type DefaultCluster,
@@ -13,7 +16,7 @@ import {
 } from "./default-cluster";
 import { binaryIn } from "./from-blank";
 import { clusterIdSeenFrom } from "./inspect";
-import { c1, c2, c3, c4, c5, destroyMachine, machineAt, on, w1 } from "./machines";
+import { c1, c2, c3, c4, c5, destroyMachine, type Machine, machineAt, on, w1 } from "./machines";
 import { apply } from "./pods";
 
 const c6 = machineAt("c6", 16);
@@ -58,48 +61,102 @@ spec:
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
 `;
 
-describeOnDefaultCluster("a default cluster that loses all controllers", [c1, c2, c3], (lab) => {
+describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2, c3], (lab) => {
     const folder = temporaryFolder("lab-restore");
     let cluster: DefaultCluster;
-    let archive: string;
     after(() => folder.remove());
 
-    async function command(...args: string[]): Promise<string> {
-        const { code, stdout, stderr } = await pulumiMke(args, JSON.stringify(await lab().engine.state()));
+    async function restore(archive: string, id: string, ...args: string[]): Promise<void> {
+        const command = ["restore", "-", "--from", join(folder.path, archive), "--on", c4.address, "--confirm", id];
+        const { code, stdout, stderr } = await pulumiMke(
+            [...command, ...args],
+            JSON.stringify(await lab().engine.state()),
+        );
         console.log(stdout + stderr);
         assert.equal(code, 0, stderr);
-        return stdout;
     }
 
-    it("is backed up with a Secret and a local volume", async () => {
+    async function upWithRefresh(step: string): Promise<void> {
+        const before = lab().said.length;
+        await timed(step, () => lab().engine.up(defaultProgram(cluster), { refresh: true }));
+        for (const [line] of lab()
+            .said.slice(before)
+            .matchAll(/\S+ (created( replacement)?|updated) \([\d.]+s\)/g))
+            console.log(`lab: in ${step}, ${line}`);
+        assert.deepEqual((await lab().engine.outputs())["drift"]?.value, [[], []]);
+        await assertCluster(cluster);
+        await assertPodAddresses(c4);
+        await Clients.assertReachable(c4, cluster.workers);
+    }
+
+    it("bootstraps, which takes one backup before the workers join", async () => {
         const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
-        cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release, controlPlane: { backup: { skip: true } } };
+        const backup = { directory: folder.path, unencrypted: true };
+        cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release, controlPlane: { backup } };
         await addMachine(w2);
         await timed("the bootstrap", () => lab().engine.up(defaultProgram(cluster)));
-        await on(w1, "mkdir -p /srv/db");
-        await apply(c1, WORKLOAD);
-        await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), "kept\n"));
-        archive = (await command("backup", "-", "--to", folder.path, "--unencrypted")).split(" ")[0] ?? "";
+        assert.equal(readdirSync(folder.path).length, 1);
     });
 
-    it("is restored on a new machine at a new address", async () => {
+    it("restores that backup on a new machine at a new address", async () => {
         const id = await clusterIdSeenFrom(c1);
         const gone = cluster.controllers.flatMap(({ address }) => ["--gone", address]);
         for (const machine of cluster.controllers) await destroyMachine(machine);
         cluster = { ...cluster, controllers: [c4, c5, c6] };
         for (const machine of cluster.controllers) await addMachine(machine);
-        await timed("the restore", () =>
-            command("restore", "-", "--from", archive, "--on", c4.address, ...gone, "--confirm", id),
-        );
+        await timed("the restore", () => restore(readdirSync(folder.path).join(), id, ...gone));
         const revision = await on(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
         assert.ok(Number(revision) > 1e9, revision);
     });
 
-    it("has three controllers, both workers, the Secret and the volume's files after one up --refresh", async () => {
-        await timed("the rebuild", () => lab().engine.up(defaultProgram(cluster), { refresh: true }));
-        assert.deepEqual((await lab().engine.outputs())["drift"]?.value, [[], []]);
-        await assertCluster(cluster);
+    it("has three controllers and serves a client on each worker after one up --refresh", () =>
+        upWithRefresh("the rebuild"));
+
+    it("repairs a deleted Node, and one whose k0s was then restarted by hand", async () => {
+        await on(c4, "k0s kubectl delete node w1 w2");
+        // The pods of w2 outlive their Node, and with them the old range.
+        await on(w2, "systemctl restart k0sworker");
+        await eventually(120, async () => assert.match(await on(c4, "k0s kubectl get nodes"), /^w2 /m));
+        await upWithRefresh("the repair");
+    });
+
+    it("undoes an upgrade, and keeps a Secret and a local volume", async function () {
+        const k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        await on(w1, "mkdir -p /srv/db");
+        await apply(c4, WORKLOAD);
+        await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), "kept\n"));
+        const upgraded = { ...cluster, release: await releaseOf(k0s) };
+        await timed("the upgrade", () => lab().engine.up(defaultProgram(upgraded)));
+
+        const id = await clusterIdSeenFrom(c4);
+        const archive = readdirSync(folder.path).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
+        await Promise.all(cluster.controllers.map((machine) => on(machine, "systemctl stop k0scontroller")));
+        await timed("the second restore", () => restore(archive, id, "--k0s-binary", cluster.release.k0s.localPath));
+        await upWithRefresh("the return to the old version");
+        for (const machine of [...cluster.controllers, ...cluster.workers])
+            assert.ok((await on(machine, "k0s status")).includes(cluster.release.k0s.version), machine.name);
+        const starts = await on(w1, "cat /srv/db/file");
         await on(c4, "k0s kubectl delete pod db-0");
-        await eventually(120, async () => assert.match(await on(w1, "cat /srv/db/file"), /^(kept\n){2,}$/));
+        await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), `${starts}kept\n`));
     });
 });
+
+/** Every pod on the pod network has an address in the /24 of its Node. */
+async function assertPodAddresses(controller: Machine): Promise<void> {
+    const rows = async (what: string, columns: string): Promise<string[][]> => {
+        const table = await on(controller, `k0s kubectl get ${what} --no-headers -o custom-columns=${columns}`);
+        return table
+            .trim()
+            .split("\n")
+            .map((row) => row.split(/ +/));
+    };
+    await eventually(120, async () => {
+        const nodes = await rows("nodes", ":metadata.name,:spec.podCIDR");
+        const pods = await rows("pods -A", ":metadata.name,:spec.nodeName,:status.podIP,:spec.hostNetwork");
+        const misplaced = pods.filter(([, node, address = "", hostNetwork]) => {
+            const range = address.replace(/\d+$/, "0/24");
+            return hostNetwork !== "true" && !nodes.some(([name, cidr]) => name === node && cidr === range);
+        });
+        assert.deepEqual(misplaced, []);
+    });
+}
