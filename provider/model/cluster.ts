@@ -111,6 +111,8 @@ export interface NodeObject {
     readonly volumesAttached?: readonly string[];
     /** Absent if there are none. */
     readonly finalizers?: readonly string[];
+    /** Absent until they are assigned. */
+    readonly podCidrs?: readonly string[];
     readonly unschedulable: boolean;
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */

@@ -2,6 +2,7 @@ import { bagOf } from "./bag";
 import { memberIdIn } from "./cluster";
 import { hostnameOverride } from "./flags";
 import type { NodeKind } from "./inputs";
+import type { PodNetwork } from "./pod-network";
 
 /** Whose an etcd database is, whoever is asked. Both never change in the life of a member. */
 export interface EtcdIds {
@@ -71,6 +72,8 @@ export interface HostFacts {
      * The files that our marker notes, as they are now, by path. One that is not there is not in it.
      */
     readonly files?: Readonly<Record<string, FileOnHost>>;
+    /** Absent unless kube-router is the host's CNI. */
+    readonly podNetwork?: PodNetwork;
     /** A live k0sctl lock file (touched in the last 30 s), k0sctl v0.32. */
     readonly k0sctlLock: { readonly holder: string; readonly ageSeconds: number } | undefined;
 }

@@ -1,7 +1,11 @@
+import { bagOf } from "./bag";
 import type { Requirement } from "./selector";
 
 /** The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's name. */
 export const BALANCER = "nllb";
+
+/** The short-lived pods with which pulumi-mke checks that a Node can give a pod an address. */
+export const PROBE = "pulumi-mke-probe";
 
 /** The DaemonSets without which a node is not usable, each with the manifest that k0s writes for it below its data directory. */
 export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
@@ -10,10 +14,26 @@ export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
     "calico-node": "manifests/calico/calico-DaemonSet-calico-node.yaml",
 };
 
+/** On `kube-system`, if pods were failing when the latest upgrade began; holds a `FailingByNode`. Workers may follow in a later run. */
+export const FAILING_ANNOTATION = "pulumi-mke/failing-before-upgrade";
+
+/** Components by the name of their Node. */
+export type FailingByNode = Readonly<Record<string, readonly string[]>>;
+
+/** A malformed record excuses nothing. */
+export function failingBeforeUpgrade(annotations: Readonly<Record<string, string>>, nodeName: string): unknown[] {
+    try {
+        const components = bagOf(JSON.parse(annotations[FAILING_ANNOTATION] ?? "{}"))[nodeName];
+        return Array.isArray(components) ? components : [];
+    } catch {
+        return [];
+    }
+}
+
 /** A pod of `kube-system` that has not completed. */
 export interface SystemPod {
     readonly name: string;
-    /** The name of its DaemonSet, or `BALANCER`. undefined for any other pod. */
+    /** The name of its DaemonSet, `BALANCER` or `PROBE`. undefined for any other pod. */
     readonly component: string | undefined;
     readonly deleting: boolean;
     /** Its Ready condition, which the node controller clears when the kubelet is silent. */
@@ -25,6 +45,9 @@ export interface SystemPod {
     /** When a container last started again after a crash, in milliseconds since 1970. */
     readonly restartedAt: number | undefined;
     readonly fault: PodFault | undefined;
+    readonly address?: string;
+    /** The kubelet will not start it again. */
+    readonly hasFailed?: true;
 }
 
 /** Why a pod cannot start or keep running. */

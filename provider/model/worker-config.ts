@@ -6,6 +6,8 @@ export interface WorkerConfig {
     readonly apiServers: readonly string[];
     /** The kubelet configuration has `failCgroupV1: false`. */
     readonly allowsCgroupV1: boolean;
+    /** The image of the pods' sandboxes, with the overrides of `spec.images`. */
+    readonly pauseImage?: string;
 }
 
 /** Every cluster has this profile. */

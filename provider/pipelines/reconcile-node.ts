@@ -7,7 +7,7 @@ import { liftOwnCordon, uncordonNode } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
-import { noteFailingPods } from "../stages/node/wait-for-pods";
+import { noteFailingPods } from "../stages/node/failing-before";
 import type { HostOperation } from "../stages/operation";
 import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";

@@ -46,6 +46,13 @@ describe("the cause of a long wait", () => {
         assert.equal(after({ 4: LOG, 60: LOG }).isPermanent, false);
     });
 
+    it("is kept after its line has scrolled away, until the pod is no longer awaited", () => {
+        const { summary } = after({ 4: LOG });
+        assert.equal(after({ 4: LOG, 60: "" }).summary, summary);
+        const evidence = { at: 60_000, log: findingsIn(""), pods: { awaited: [], ready: ["nllb-w9"] } };
+        assert.equal(diagnose(WORKER, evidence, after({ 4: LOG })).summary, undefined);
+    });
+
     it("is not permanent during an import, even after its first line has scrolled away", () => {
         const { isPermanent, summary } = after({ 4: LOG + LOADING, 8: FAILURE, 60: AGAIN });
         assert.deepEqual([isPermanent, summary], [false, "k0s is importing /var/lib/k0s/images/b.tar"]);

@@ -110,6 +110,8 @@ export interface Host extends HostView {
      * controller whose member has left etcd: within seconds, because its API server is not waited for.
      */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
+    /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
+    releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
      * `k0s backup` on this controller, with the files that it leaves out: one archive (0600) in a directory (0700), that

@@ -51,6 +51,8 @@ const KEYS: Readonly<Record<string, Count>> = {
     "marker-b64": "maybe",
     environment: "maybe",
     file: "many",
+    "router-config-b64": "maybe",
+    "router-gateway": "many",
     "k0sctl-lock": "many",
     end: "once",
 };

@@ -16,9 +16,11 @@ import {
     type PutOnHost,
     type UnitFacts,
 } from "../../model/host";
+import { isCidr, type PodNetwork } from "../../model/pod-network";
 import { ProbeRecord } from "./probe-record";
 import { KUBELET_ENTRIES, namesBelow, OWN_ENTRIES, TEMPORARY_PREFIX } from "../../model/own-entries";
 import { etcdDirectoriesIn } from "../k0s/host-parts";
+import { parseRouterConfig } from "../k0s/router-config";
 import { parseK0sYaml } from "../k0s/yaml";
 import { splitCommandLine, unescaped } from "./unit-command";
 
@@ -76,6 +78,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         apiServer: record.optional("api-server") || undefined,
         marker: marker(record),
         ...defined({ environment: record.optional("environment"), certificatesExpire: expiryOf(record) }),
+        ...defined({ podNetwork: podNetwork(record) }),
         files: programFiles(record),
         k0sctlLock: k0sctlLock(record),
     });
@@ -287,6 +290,13 @@ function programFiles(record: ProbeRecord): NonNullable<HostFacts["files"]> {
         return [path, { sum, mode: parseInt(mode, 8), owner: owner.split(" "), group: group.split(" ") }] as const;
     });
     return Object.fromEntries(files);
+}
+
+function podNetwork(record: ProbeRecord): PodNetwork | undefined {
+    const config = record.base64("router-config-b64");
+    if (config === undefined) return undefined;
+    const { ranges = [] } = parseRouterConfig(config.toString()) ?? {};
+    return { ranges, gateways: record.all("router-gateway").filter(isCidr) };
 }
 
 function k0sctlLock(record: ProbeRecord): HostFacts["k0sctlLock"] {

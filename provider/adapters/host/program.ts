@@ -51,6 +51,7 @@ export const PROGRAM_NAMES = [
     "resolve",
     "check-reset",
     "run-command",
+    "release-pod-addresses",
 ] as const;
 
 export type ProgramName = (typeof PROGRAM_NAMES)[number];

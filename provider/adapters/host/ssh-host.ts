@@ -4,6 +4,7 @@ import { InputError, messageOf } from "../../basics/errors";
 import type { HostMarker } from "../../model/host";
 import { MARKER_PATH } from "./probe";
 import type { NodeKind } from "../../model/inputs";
+import { ROUTER_BRIDGE } from "../../model/pod-network";
 import type { HttpProxy } from "../../model/proxy";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { backupValues, parseBackupAnswer } from "./backup-answer";
@@ -186,6 +187,15 @@ class SshHost extends SshView implements Host {
     async service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void> {
         const values = { ACTION: action, SERVICE: serviceName(role) };
         await this.change("service", values, `${serviceName(role)}: ${action}`, "failed", deadline);
+    }
+
+    async releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void> {
+        const values = {
+            ALLOCATIONS: `/var/lib/cni/networks/${network}`,
+            BRIDGE: ROUTER_BRIDGE,
+            GATEWAYS: lines(gateways, this.address),
+        };
+        await this.change("release-pod-addresses", values, "releasing the old pod addresses", "failed", deadline);
     }
 
     async backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive> {

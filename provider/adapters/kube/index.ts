@@ -74,6 +74,12 @@ export interface Kube {
 /** Workloads of the `kube-system` namespace. */
 export interface KubeSystem {
     podsOn(nodeName: string): Promise<readonly SystemPod[]>;
+    /** By the name of their Node. */
+    podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
+    /** Creates a pod of the component `PROBE` on a Node. A pod of that name may exist already. */
+    createProbe(name: string, nodeName: string, image: string): Promise<void>;
+    /** A missing pod is fine. Without `gracePeriodSeconds`, the pod's own applies. */
+    deletePod(name: string, gracePeriodSeconds?: number): Promise<void>;
     daemonSets(): Promise<readonly DaemonSet[]>;
 }
 

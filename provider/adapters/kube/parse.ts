@@ -39,6 +39,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
         ...defined({
             notReadyReason: notReadyReasonOf(ready),
             volumesAttached: nonEmpty(status.list("volumesAttached").map((volume) => volume.needed("name"))),
+            podCidrs: nonEmpty(spec.texts("podCIDRs")),
             finalizers: nonEmpty(metadata.texts("finalizers")),
         }),
     };

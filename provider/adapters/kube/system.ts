@@ -1,14 +1,24 @@
-import { BALANCER, type DaemonSet, type PodFault, type SystemPod, type Toleration } from "../../model/system-pods";
+import { defined } from "../../basics/defined";
+import {
+    BALANCER,
+    type DaemonSet,
+    type PodFault,
+    PROBE,
+    type SystemPod,
+    type Toleration,
+} from "../../model/system-pods";
 import { requirementsOf } from "./budgets";
-import type { Calls } from "./calls";
+import { type Calls, unless } from "./calls";
 import { Fields } from "./fields";
 import type { KubeSystem } from "./index";
 import { conditionOf, parsePod } from "./parse";
+import { COMPONENT_LABEL, probePod } from "./probe-pod";
 
+const NAMESPACE = "kube-system";
+const CONFLICT = 409;
 const PODS = "/api/v1/namespaces/kube-system/pods";
 const DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets";
 const STACK_LABEL = "k0s.k0sproject.io/stack";
-const COMPONENT_LABEL = "app.kubernetes.io/component";
 const STARTING = ["ContainerCreating", "PodInitializing"];
 
 export class SystemClient implements KubeSystem {
@@ -19,15 +29,38 @@ export class SystemClient implements KubeSystem {
         return pods.filter((pod) => pod !== undefined);
     }
 
+    async podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>> {
+        const parse = (json: unknown) =>
+            [Fields.of(json).inner("spec").text("nodeName"), parseSystemPod(json)] as const;
+        const byNode = new Map<string, SystemPod[]>();
+        for (const [node, pod] of await this.calls.listAt(PODS, parse))
+            if (node !== undefined && pod !== undefined) byNode.set(node, [...(byNode.get(node) ?? []), pod]);
+        return byNode;
+    }
+
+    async createProbe(name: string, nodeName: string, image: string): Promise<void> {
+        const request = { namespace: NAMESPACE, body: probePod(name, nodeName, image) };
+        await unless(
+            [CONFLICT],
+            this.calls.ask(({ core }) => core.createNamespacedPod(request)),
+        );
+    }
+
+    async deletePod(name: string, gracePeriodSeconds?: number): Promise<void> {
+        const request = { namespace: NAMESPACE, name, ...defined({ gracePeriodSeconds }) };
+        await this.calls.remove(({ core }) => core.deleteNamespacedPod(request));
+    }
+
     daemonSets(): Promise<readonly DaemonSet[]> {
         return this.calls.listAt(DAEMON_SETS, parseDaemonSet);
     }
 }
 
-/** undefined for a pod that has completed. */
+/** undefined for a pod that has completed, except a probe, which must be found to be deleted. */
 export function parseSystemPod(json: unknown): SystemPod | undefined {
     const { name, phase, mirror, labels, deleting, ready = false } = parsePod(json);
-    if (phase === "Succeeded") return undefined;
+    const label = labels?.[COMPONENT_LABEL];
+    if (phase === "Succeeded" && label !== PROBE) return undefined;
     const pod = Fields.of(json);
     const status = pod.inner("status");
     const containers = status.list("containerStatuses");
@@ -37,13 +70,15 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const restarts = containers.flatMap(restartTime);
     return {
         name,
-        component: mirror && labels?.[COMPONENT_LABEL] === BALANCER ? BALANCER : daemonSet,
+        component: label === PROBE || (mirror && label === BALANCER) ? label : daemonSet,
         deleting,
         ready,
         readySince: changed === undefined ? undefined : Date.parse(changed),
         containersReady: containers.length > 0 && containers.every((one) => one.flag("ready") === true),
         restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts),
         fault: faultOf(name, status),
+        ...defined({ address: status.text("podIP") || undefined }),
+        ...(phase === "Failed" && { hasFailed: true }),
     };
 }
 

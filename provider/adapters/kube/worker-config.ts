@@ -11,8 +11,10 @@ export function readWorkerConfig(calls: Calls, profile: string, k0sVersion: stri
 function parse(json: string): WorkerConfig {
     const data = Object.entries(Fields.of(JSON.parse(json)).map("data"));
     const values = Fields.of(Object.fromEntries(data.map(([key, value]) => [key, JSON.parse(value)])));
+    const pause = values.inner("pauseImage");
     return {
         apiServers: values.texts("apiServerAddresses").map((address) => address.replace(/^\[|\]?:\d+$/g, "")),
         allowsCgroupV1: values.inner("kubeletConfiguration").flag("failCgroupV1") === false,
+        ...(pause.has("image") && { pauseImage: `${pause.needed("image")}:${pause.needed("version")}` }),
     };
 }

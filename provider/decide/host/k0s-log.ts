@@ -8,6 +8,8 @@ const ERROR_FIELD = /\berror="((?:[^"\\]|\\.)*)/;
 const KLOG = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
 const SYNC_ERROR = /^"Error syncing pod, skipping" err="(?<error>.*)" pod="kube-system\/(?<pod>[^"]+)"/;
 const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
+/** Repeats the pod and names its sandbox, and is so long that the cause after it would be cut off. */
+const SANDBOX_NOISE = /^Failed to create sandbox for pod "[^"]*": (rpc error: code = \w+ desc = )?| "[0-9a-f]{64}"/g;
 const BUNDLE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
 
 export interface LoggedFault extends PodFault {
@@ -85,5 +87,5 @@ function faultIn(text: string): PodFault | undefined {
     const { error, pod } = SYNC_ERROR.exec(text)?.groups ?? {};
     if (error === undefined || pod === undefined) return undefined;
     const { reason = "FailedSync", message = error } = SYNC_REASON.exec(error)?.groups ?? {};
-    return { pod, reason, message };
+    return { pod, reason, message: message.replace(SANDBOX_NOISE, "") };
 }

@@ -46,6 +46,8 @@ export interface Cause {
 /** What the next diagnosis needs from this one. */
 interface History {
     readonly bundle: LogFindings["bundle"];
+    /** The fault that was the likeliest cause. */
+    readonly main: PodFault | undefined;
     /** By pod: when its permanent fault was first seen, and its last line in the log. */
     readonly faults: ReadonlyMap<string, { readonly since: number; readonly line: string | undefined }>;
 }
@@ -72,7 +74,7 @@ export function diagnose(subject: Subject, evidence: Evidence, previous: Cause |
         const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
         return (hasRecurred && at - since >= GRACE.log) || (isInStatus && at - since >= GRACE.status);
     });
-    const main = permanent ?? blocking[0];
+    const main = permanent ?? blocking[0] ?? (hasImported ? undefined : stillBlocking(previous?.history.main, pods));
     const importing = bundle?.importing && `k0s is importing ${bundle.importing}`;
     // Once a required pod's fault is known, the errors of other pods and of the kubelet are mostly its consequences.
     const details =
@@ -87,8 +89,13 @@ export function diagnose(subject: Subject, evidence: Evidence, previous: Cause |
         details,
         advice: importing === undefined ? main && adviceFor(main, subject) : undefined,
         isPermanent: permanent !== undefined,
-        history: { bundle, faults },
+        history: { bundle, faults, main },
     };
+}
+
+/** A fault that has scrolled out of the log, or whose pod cannot be read now, remains the cause until its pod is no longer awaited. */
+function stillBlocking(fault: PodFault | undefined, pods: PodEvidence | undefined): PodFault | undefined {
+    return pods === undefined || pods.awaited.some(({ name }) => name === fault?.pod) ? fault : undefined;
 }
 
 /** The log knows faults that no status shows: those of the pod's sandbox, and all of a Node that could not register. */
@@ -115,5 +122,7 @@ function adviceFor({ pod, reason, message }: PodFault, { nodeName, dataDir }: Su
         return `${role}The host cannot pull the image: check its name, and the host's access to the registry (DNS, proxy, credentials), or ${bundle}.`;
     if (reason === "CrashLoopBackOff")
         return `${role}The container's output is on the host, in /var/log/pods/kube-system_${pod}_*.`;
+    if (message.includes("failed to setup network"))
+        return "The CNI plugin cannot set up the pod's network: check the CNI's pod on this Node, and /etc/cni/net.d on the host.";
     return `${role}Check the errors of the kubelet and containerd in the log of k0s on the host.`;
 }

@@ -6,6 +6,7 @@ import { isWobble } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment } from "../host/flag-drift";
+import { podNetworkDrift } from "../host/pod-network";
 import { isOtherMachine, markerOf } from "../state/identity";
 import { needsVerdict, type Scenario } from "../tables/matrix";
 import { forOtherMachine } from "../state/other-machine";
@@ -15,7 +16,7 @@ import { failRenamed } from "../state/renamed";
 import { marksRepair } from "./repair-marks";
 import { etcdDrift, failingAs, merge, QUIET, type Repair, type RepairSituation } from "./repair-plan";
 import { withRedirect } from "./repair-stranded";
-import { type RepairRow, repairRowFor } from "../tables/repair-table";
+import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
 import { runsWorker } from "../state/role";
 import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
 import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
@@ -48,8 +49,12 @@ function nodeRepair(
     const kind = kindOf(situation.role);
     const { owner, host } = situation;
     const record = interruptedOperation({ ...situation, inputs: { owner, host: host.address } });
-    const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict)];
-    const row = repairRowFor(scenario, verdict?.verdict, kind);
+    const tableRow = repairRowFor(scenario, verdict?.verdict, kind);
+    const node = nodeOf(host, situation.cluster, situation.nodeName);
+    const network = isInstalledHere(scenario) ? podNetworkDrift(host.podNetwork, node) : [];
+    const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict), ...network];
+    // Every wait for a Node repairs its pod network first.
+    const row = network.length > 0 && tableRow.action === "nothing" ? WAIT_READY : tableRow;
     if (record !== undefined && !isOfAnotherCluster(scenario)) {
         const begun = `an earlier operation on this node (${record.kind}) was interrupted`;
         return { drift: [...drift, begun], uncordon: false, ...finishing(situation, row, record, { drift, verdict }) };

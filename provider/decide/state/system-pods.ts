@@ -1,7 +1,15 @@
 /** Which of k0s's pods a Node needs, and which of them are not Ready. */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { meetsAll } from "../../model/selector";
-import { BALANCER, type DaemonSet, type PodFault, REQUIRED_DAEMON_SETS, type SystemPod } from "../../model/system-pods";
+import {
+    BALANCER,
+    type DaemonSet,
+    type FailingByNode,
+    type PodFault,
+    PROBE,
+    REQUIRED_DAEMON_SETS,
+    type SystemPod,
+} from "../../model/system-pods";
 
 /** A container without a readiness probe is Ready between two crashes. It must stay up for this many milliseconds. */
 const STABLE_AFTER = 10_000;
@@ -66,15 +74,23 @@ export function failingComponents(pods: readonly SystemPod[], upgrading: readonl
     return pods.flatMap((pod) => {
         const { component, deleting, fault } = pod;
         // The Ready condition of a stopped node's pods is no evidence against them.
-        if (component === undefined || deleting || isStable({ ...pod, ready: true }, now)) return [];
+        if (component === undefined || component === PROBE || deleting || isStable({ ...pod, ready: true }, now))
+            return [];
         return upgrading.includes(component) && fault?.reason.includes("Image") === true ? [] : [component];
     });
 }
 
+/** The components that were failing on each Node when an upgrade began. Nodes without any are omitted. */
+export function failingByNode(pods: ReadonlyMap<string, readonly SystemPod[]>, now: number): FailingByNode {
+    const required = (component: string): boolean => component === BALANCER || component in REQUIRED_DAEMON_SETS;
+    const entries = [...pods].map(([node, own]) => [node, failingComponents(own, [], now).filter(required)] as const);
+    return Object.fromEntries(entries.filter(([, components]) => components.length > 0));
+}
+
 /** One line for each pod that is failing, as opposed to starting. */
 export function describeFailing(pods: readonly SystemPod[], now: number): string[] {
-    return pods.flatMap(({ name, deleting, ready, readySince = now, fault }) => {
-        if (deleting || ready) return [];
+    return pods.flatMap(({ name, component, deleting, ready, readySince = now, fault }) => {
+        if (deleting || ready || component === PROBE) return [];
         if (fault !== undefined) return [describeFault(fault)];
         return now - readySince >= OVERDUE_AFTER ? [`pod ${name} is not Ready`] : [];
     });

@@ -22,7 +22,7 @@ const rebuild = (words: string): RepairRow => ({ words, action: "rebuild" });
 const fail = (words: string, topic: Topic): RepairRow => ({ words, action: "fail", topic });
 
 const NOTHING: RepairRow = { words: "nothing", action: "nothing" };
-const WAIT_READY: RepairRow = { words: "wait until the Node is Ready", action: "wait-ready" };
+export const WAIT_READY: RepairRow = { words: "wait until the Node is Ready", action: "wait-ready" };
 const RESTART: RepairRow = {
     words: "restart the service, wait until the Node is registered and Ready",
     action: "restart",

@@ -1,34 +1,80 @@
 import type { Deadline, Look, WaitOptions } from "../../basics/deadline";
+import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
 import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
+import { nodeNamed } from "../../model/named";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
-import { milestone, nothingToDo, type Outcome } from "../stage";
+import { type Action, action, milestone, nothingToDo, onlyWhere, type Outcome } from "../stage";
+import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
 import { podEvidence, waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
+const CHECKING = "checking the pod CIDR";
 /** A worker may need a second start until the API server it joins through answers. */
 const RESTARTS_TO_GIVE_UP = 3;
 
 /**
- * Waits until the Node is registered by this machine and, unless `waitFor` is "registered", until it and k0s's pods on it are Ready. A
- * plain controller has no Node.
+ * Waits until the Node is registered by this machine and, unless `waitFor` is "registered", until it is Ready and runs pods. A plain
+ * controller has no Node.
  */
-export const waitForNode = milestone(
-    STAGE,
-    ({ timeouts }) => timeouts.ready,
-    (operation: HostOperation, deadline: Deadline) => untilReady(operation, {}, deadline),
+export const waitForNode = afterNetworkCheck(
+    milestone(
+        STAGE,
+        ({ timeouts }) => timeouts.ready,
+        (operation: HostOperation, deadline: Deadline) => untilReady(operation, {}, deadline),
+    ),
 );
 
 /** The same where its token goes with the wait: a k0s that has not registered by then never would. */
-export const seeNodeJoin = milestone(
-    STAGE,
-    ({ timeouts }) => timeouts.ready,
-    (operation: HostOperation, deadline: Deadline) => untilReady(operation, { seesItThrough: true }, deadline),
-    { belongsTogether: true },
+export const seeNodeJoin = afterNetworkCheck(
+    milestone(
+        STAGE,
+        ({ timeouts }) => timeouts.ready,
+        (operation: HostOperation, deadline: Deadline) => untilReady(operation, { seesItThrough: true }, deadline),
+        { belongsTogether: true },
+    ),
+);
+
+function afterNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
+    return action(
+        async (operation: HostOperation) => {
+            await checkPodNetwork(operation);
+            await wait(operation);
+        },
+        (operation) => [...checkPodNetwork.titles(operation), ...wait.titles(operation)],
+    );
+}
+
+/** A Node that is registered again gets other pod CIDRs than the host has configured. */
+const checkPodNetwork = onlyWhere(
+    (operation: HostOperation) => {
+        const { hostFacts, clusterFacts, nodeName } = operation;
+        return (
+            runsWorkloads(operation) &&
+            mayHaveStaleNetwork(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName))
+        );
+    },
+    milestone(
+        CHECKING,
+        ({ timeouts }) => timeouts.ready,
+        async (operation: HostOperation, deadline: Deadline) => {
+            let last: NodeObject | undefined;
+            const node = await explainedWait<NodeObject>(operation, {
+                stage: CHECKING,
+                deadline,
+                look: async () => {
+                    last = await operation.cluster.kube.node(operation.nodeName);
+                    return judgeNode(operation, last, deadline, withPodCidrs);
+                },
+                advice: () => adviceFor(operation, last),
+            });
+            return repairPodNetwork(operation, node, { stage: CHECKING, deadline });
+        },
+    ),
 );
 
 async function untilReady(
@@ -44,9 +90,13 @@ async function untilReady(
         ...patience,
         look: async () => {
             last = await operation.cluster.kube.node(operation.nodeName);
-            return judgeNode(operation, last, deadline);
+            return judgeNode(operation, last, deadline, (found) =>
+                found.ready || isRegistrationEnough(operation, found)
+                    ? { done: found }
+                    : { seen: describeNotReady(found) },
+            );
         },
-        pods: async () => (last && hasWorkingKubelet(last) ? podEvidence(operation, last, deadline) : undefined),
+        pods: async (limit) => (last && hasWorkingKubelet(last) ? podEvidence(operation, last, limit) : undefined),
         advice: () => adviceFor(operation, last),
     });
     await waitForPods(operation, node, { stage: STAGE, deadline });
@@ -64,6 +114,7 @@ async function judgeNode(
     operation: HostOperation,
     node: NodeObject | undefined,
     deadline: Deadline,
+    judgeOwn: (node: NodeObject) => Look<NodeObject>,
 ): Promise<Look<NodeObject>> {
     if (node?.ready !== true) refuseRenamed(operation);
     if (node === undefined) {
@@ -74,8 +125,7 @@ async function judgeNode(
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
         return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
-    if (node.ready || isRegistrationEnough(operation, node)) return { done: node };
-    return { seen: describeNotReady(node) };
+    return judgeOwn(node);
 }
 
 /** The kubelet itself must have reported. A Node that was Ready before a restart has to become Ready again. */

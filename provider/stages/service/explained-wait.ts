@@ -6,25 +6,30 @@ import { type Cause, diagnose, type PodEvidence } from "../../decide/host/wait-c
 import { redactedLine } from "../../model/secrets";
 import type { Installation } from "../operation";
 
+type Subject = Pick<Installation, "target" | "kind" | "nodeName" | "inputs">;
+
 /** Milliseconds between two diagnoses. A healthy node is usually up before the first. */
 const PAUSES = { interval: 4000, maxInterval: 15_000 };
-const LOG_TIMEOUT = 5000;
+const EVIDENCE_TIMEOUT = 5000;
 /** A kubelet that cannot reach the API logs dozens of lines between two attempts to start a pod. */
 const LOG_LINES = 400;
 const DETAILS_SHOWN = 8;
 
 export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"> {
+    /** The sentence that ends the advice for a recognised cause. Default: to run `pulumi up` again. */
+    readonly retry?: string | undefined;
     /** For a cause that is not recognised. */
     readonly advice?: () => string;
-    readonly pods?: () => Promise<PodEvidence | undefined>;
+    /** Has a deadline of its own, because it is also called after that of the wait. */
+    readonly pods?: (deadline: Deadline) => Promise<PodEvidence | undefined>;
 }
 
 /**
  * `waitFor`, for anything that depends on the k0s service of a host. While the wait lasts, it searches the service's log and the pods'
  * statuses for the cause. It reports the cause as progress and in its error, and fails early if waiting cannot help.
  */
-export async function explainedWait<T>(operation: Installation, options: ExplainedWait<T>): Promise<T> {
-    const { advice, pods, ...wait } = options;
+export async function explainedWait<T>(operation: Subject, options: ExplainedWait<T>): Promise<T> {
+    const { advice, pods, retry = "Then run `pulumi up` again.", ...wait } = options;
     const { stage, deadline } = wait;
     const { inputs, target } = operation;
     let cause: Cause | undefined;
@@ -37,7 +42,7 @@ export async function explainedWait<T>(operation: Installation, options: Explain
             .slice(-DETAILS_SHOWN)
             .map((line) => redactedLine(line, inputs))
             .join("\n"),
-        advice: cause?.advice === undefined ? advice?.() : `${cause.advice} Then run \`pulumi up\` again.`,
+        advice: cause?.advice === undefined ? advice?.() : `${cause.advice} ${retry}`,
     });
     const look = async (): Promise<Look<T>> => {
         if (performance.now() >= due) {
@@ -70,13 +75,14 @@ export async function explainedWait<T>(operation: Installation, options: Explain
 
 /** Neither source is essential: the wait continues without one that fails. */
 async function findCause(
-    { target, kind, nodeName, inputs }: Installation,
+    { target, kind, nodeName, inputs }: Subject,
     readPods: ExplainedWait<unknown>["pods"],
     previous: Cause | undefined,
 ): Promise<Cause> {
+    const deadline = Deadline.after(EVIDENCE_TIMEOUT);
     const [log = "", pods] = await Promise.all([
-        optional(target.journal(kind, LOG_LINES, Deadline.after(LOG_TIMEOUT))),
-        readPods && optional(readPods()),
+        optional(target.journal(kind, LOG_LINES, deadline)),
+        readPods && optional(readPods(deadline)),
     ]);
     const subject = { nodeName, dataDir: inputs.dataDir, isWorker: kind === "worker" };
     return diagnose(subject, { at: performance.now(), log: findingsIn(log), pods }, previous);

@@ -8,7 +8,7 @@ import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { proveUnchanged } from "../checks/baseline";
-import { noteFailingPods } from "../node/wait-for-pods";
+import { noteFailingPods } from "../node/failing-before";
 import { restart, start } from "./install-service";
 import { putContent } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";

@@ -5,6 +5,7 @@ import { controllerVersions, versionOfMember } from "../../decide/state/controll
 import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
 import { nodeNamed } from "../../model/named";
 import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
+import { upgradeBaseline } from "../node/failing-before";
 import { type HostOperation, runsWorkloads, type Operation } from "../operation";
 import { markHost, recordOf } from "../record-operation";
 import { ownMember } from "../service/reinstall-service";
@@ -61,8 +62,9 @@ export async function permitMixedVersions(
 ): Promise<void> {
     const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
     const record: UpgradeRecord = { owner: inputs.owner, versions };
+    const baseline = clusterFacts.upgrade === undefined ? await upgradeBaseline(cluster.kube) : {};
     await held.prove();
-    await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record) });
+    await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
 }
 
 /** The cluster must report the new version too: the next node decides on that. */

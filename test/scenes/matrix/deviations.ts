@@ -54,6 +54,13 @@ export const DEVIATIONS: readonly Deviation[] = [
         effect: { adds: ["own"], always: true },
     },
     {
+        cells: "add, 4",
+        fits: (cell) => adds(cell) && /^4[a-f]?$/.test(cell.row),
+        what: "moves the host's pod network to the new Node's pod CIDR",
+        reason: "no pod could start with the old one",
+        effect: { adds: ["pod-network"], always: true },
+    },
+    {
         cells: "remove, all that clean the host",
         fits: touchesMachine,
         what: "disables and stops k0s first",

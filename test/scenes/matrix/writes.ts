@@ -1,3 +1,4 @@
+import { ROUTER_CONFIG } from "../../world/sim/k0s/pod-network";
 import { MKE_CONFIGS } from "../../world/sim/mke";
 import type { SimEvent } from "../../world/sim";
 import type { World } from "./world";
@@ -11,6 +12,7 @@ export type Write =
     | "own" // our annotations on the Node
     | "join" // what puts k0s onto a host, with a token
     | "restart"
+    | "pod-network"
     | "drain" // cordon and evictions
     | "note-removed" // our annotation on kube-system
     | "note-leave" // our annotations on an EtcdMember, before the leave
@@ -72,6 +74,7 @@ const PROGRAM_WRITES: Readonly<Record<string, Write>> = {
     "install-service": "join",
     "upload-begin": "join",
     "upload-finish": "join",
+    "release-pod-addresses": "pod-network",
     reset: "reset",
     "clean-up": "folders",
 };
@@ -90,6 +93,7 @@ const STAGED_BINARIES = "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.
 
 function programWrite(name: string, { ACTION = "", FILE = "", FILES = "" }: Readonly<Record<string, string>>) {
     if (name === "service") return SERVICE_WRITES[ACTION];
+    if (name === "write-file" && FILE === ROUTER_CONFIG) return "pod-network";
     if (name === "write-file") return FILE === MARKER ? "mark" : JOIN_FILES.test(FILE) ? "join" : undefined;
     if (name === "remove-files") return FILES === MARKER ? "mark" : FILES === STAGED_BINARIES ? "folders" : undefined;
     return PROGRAM_WRITES[name];

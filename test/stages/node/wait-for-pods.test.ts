@@ -5,7 +5,8 @@ import { ConnectionError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
 import type { DaemonSet, SystemPod } from "../../../provider/model/system-pods";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
-import { noteFailingPods } from "../../../provider/stages/node/wait-for-pods";
+import { recordOf } from "../../../provider/stages/record-operation";
+import { noteFailingPods, upgradeBaseline } from "../../../provider/stages/node/failing-before";
 import { cluster, node, NOW } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
@@ -108,6 +109,31 @@ describe("waiting for k0s's pods on a Node", () => {
         });
         await noteFailingPods(world.operation);
         await assert.rejects(wait(world), /ErrImageNeverPull/);
+    });
+
+    it("excuses a crashing pod in an upgrade only if it was failing when the upgrade began", async () => {
+        const crashing = withProxy({
+            ready: false,
+            containersReady: false,
+            fault: { ...NO_IMAGE, reason: "CrashLoopBackOff" },
+        });
+        const upgraded = async (atStart: readonly SystemPod[]): Promise<void> => {
+            const { operation } = withPods(crashing);
+            const { kube } = operation.cluster;
+            Object.assign(kube.system, {
+                podsByNode: async () =>
+                    new Map([
+                        ["c3", atStart],
+                        ["c1", crashing],
+                    ]),
+            });
+            await kube.annotateCluster(await upgradeBaseline(kube));
+            operation.progress.marked = { record: recordOf(operation, "upgrade"), put: undefined };
+            await noteFailingPods(operation);
+            await wait({ operation });
+        };
+        await upgraded(crashing);
+        await assert.rejects(upgraded(HEALTHY), /kube-proxy-zd9wp: CrashLoopBackOff/);
     });
 
     it("warns about other system pods that have not been Ready for minutes", async () => {

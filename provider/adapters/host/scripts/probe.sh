@@ -416,6 +416,19 @@ program_files() {
         done
 }
 
+# Only if kube-router's configuration is in force: the runtime uses the first file, and Multus delegates to the next.
+pod_network() {
+    for file in /etc/cni/net.d/*.conf*; do
+        case $file in *multus*) ;; *) break ;; esac
+    done
+    [ "$file" = /etc/cni/net.d/10-kuberouter.conflist ] || return 0
+    say_file router-config-b64 "$file"
+    have ip || return 0
+    { ip -o addr show dev kube-bridge scope global 2>/dev/null || true; } | while read -r _ _ _ address _; do
+        say router-gateway "$address"
+    done
+}
+
 k0sctl_lock() {
     for file in /run/lock/k0sctl /tmp/k0sctl.lock; do
         [ -f "$file" ] || continue
@@ -445,5 +458,6 @@ token
 say_file marker-b64 "$MARKER"
 environment "${MARKER%/*}/k0s.env"
 program_files "$MARKER"
+pod_network
 k0sctl_lock
 say end ''

@@ -5,6 +5,7 @@ import { RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { NodeConfig } from "./node-config";
 import { newNode, nodeStatus, type NodeTraits, readyCondition } from "./objects";
+import { nextPodCidr, startRouter } from "./pod-network";
 import { syncSystemPods } from "./system-pods";
 
 /** Where kubelets have their Leases, each named as its Node. */
@@ -23,7 +24,7 @@ export class Kubelet {
     private readonly traits: NodeTraits;
 
     constructor(
-        private readonly host: SimHost,
+        readonly host: SimHost,
         private readonly cluster: SimCluster,
         config: NodeConfig,
         controller: boolean,
@@ -104,7 +105,7 @@ export class Kubelet {
         const before = store.get(RESOURCES.nodes, name);
         const wasReady = before !== undefined && isReady(before.status);
         if (before === undefined) {
-            store.create(RESOURCES.nodes, newNode(this.host, this.traits, store.list(RESOURCES.nodes).length));
+            store.create(RESOURCES.nodes, newNode(this.host, this.traits, nextPodCidr(this.cluster)));
         }
         const ready = wasReady ? true : before === undefined ? false : ("unknown" as const);
         store.update(RESOURCES.nodes, name, (node) => {
@@ -113,6 +114,7 @@ export class Kubelet {
         });
         if (before === undefined) this.host.world.events.add("node", `${name} NotReady`);
         this.holdLease();
+        startRouter(this.cluster, this.host, name);
         syncSystemPods(this.cluster, this.host, name);
         return before === undefined;
     }

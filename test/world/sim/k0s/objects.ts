@@ -20,7 +20,7 @@ export interface NodeTraits {
     readonly taints: readonly string[];
 }
 
-export function newNode(host: SimHost, traits: NodeTraits, index: number): NewObject {
+export function newNode(host: SimHost, traits: NodeTraits, podCIDR: string): NewObject {
     const taints = [
         ...(traits.taint ? [{ effect: "NoSchedule", key: "node-role.kubernetes.io/control-plane" }] : []),
         ...traits.taints.map(parseTaint),
@@ -40,7 +40,7 @@ export function newNode(host: SimHost, traits: NodeTraits, index: number): NewOb
                 ...traits.labels,
             },
         },
-        spec: { podCIDR: `10.244.${index % 256}.0/24`, ...(taints.length > 0 && { taints }) },
+        spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 && { taints }) },
         status: {},
     };
 }

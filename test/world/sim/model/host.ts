@@ -72,6 +72,10 @@ export class SimHost {
     readonly failing = new Map<string, string>();
     /** System pods whose image it lacks and may not pull: `nllb`, or the name of a DaemonSet. */
     readonly missingImages = new Set<string>();
+    /** Its CNI plugin fails with this message from now on. */
+    cniError: string | undefined;
+    /** The addresses of `kube-bridge`, which a reboot deletes. */
+    gateways: string[] = [];
     /** `AllowTcpForwarding no` in its sshd_config. */
     forbidsForwarding = false;
     private readonly rules: FirewallRule[] = [];
@@ -141,6 +145,7 @@ export class SimHost {
     powerOff(): void {
         this.world.act(() => {
             this.powered = false;
+            this.gateways = [];
             this.happened("power off");
             this.units.powerOff();
             this.world.disconnect(this);
@@ -198,6 +203,7 @@ export class SimHost {
             this.machineId = this.world.random.hex(32);
             this.hostKey = newHostKey();
             this.kubeletName = undefined;
+            this.gateways = [];
             this.powered = true;
             this.furnish();
         });

@@ -50,6 +50,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     unit: material.unit,
     resolve: material.resolve,
     "run-command": files.runCommand,
+    "release-pod-addresses": k0s.releasePodAddresses,
 };
 
 /** Values that hold secrets or bulk are not kept in the log of events. */

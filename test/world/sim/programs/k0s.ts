@@ -89,6 +89,11 @@ export const cleanUp: Program = (host, values) => {
     return report;
 };
 
+export const releasePodAddresses: Program = (host, values) => {
+    host.gateways = host.gateways.filter((gateway) => !values.lines("GATEWAYS").includes(gateway));
+    return "";
+};
+
 /** What `k0s reset` removes; a mount point stays, empty. */
 export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string): void {
     for (const directory of [kubeletRootDir, dataDir]) removeDirectory(host, directory);
@@ -103,6 +108,7 @@ function removeDirectory({ files, mounts }: SimHost, directory: string): void {
 function resetRest(host: SimHost): void {
     const { files } = host;
     host.kubeletName = undefined;
+    host.gateways = [];
     files.removeTree("/run/k0s");
     for (const name of UNIT_NAMES) host.units.remove(name);
     for (const name of CNI_FILES) files.remove(`/etc/cni/net.d/${name}`);

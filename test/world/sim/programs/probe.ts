@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { ControllerDaemon } from "../k0s/controller";
 import { databasePath, etcdLogPath } from "../k0s/pki-files";
 import { K0sDaemon } from "../k0s/daemon";
+import { ROUTER_CONFIG } from "../k0s/pod-network";
 import { NLLB_KUBECONFIG } from "../k0s/worker";
 import type { SimHost } from "../model/host";
 import { versionOfProgram } from "../model/k0s-program";
@@ -30,6 +31,8 @@ export const probe: Program = (host, values) => {
         ...file(host, "marker-b64", values.get("MARKER")),
         ...environment(host),
         ...programFiles(host, values.get("MARKER")),
+        ...file(host, "router-config-b64", ROUTER_CONFIG),
+        ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
         ...lock(host),
         ["end", ""],
     ];

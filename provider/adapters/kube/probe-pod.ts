@@ -1,0 +1,40 @@
+import type { V1Pod } from "@kubernetes/client-node" with { "resolution-mode": "import" };
+import { PROBE } from "../../model/system-pods";
+
+export const COMPONENT_LABEL = "app.kubernetes.io/component";
+
+/** A pod that a killed run leaves behind stops after this many seconds. */
+const LIFETIME = 900;
+
+/**
+ * A pod on the pod network that meets the "restricted" Pod Security Standard. `nodeName` bypasses cordons and the scheduler. It has
+ * no priority and requests nothing, so it never displaces another pod; the limits satisfy a ResourceQuota.
+ */
+export function probePod(name: string, nodeName: string, image: string): V1Pod {
+    return {
+        metadata: { name, labels: { [COMPONENT_LABEL]: PROBE, "app.kubernetes.io/managed-by": "pulumi-mke" } },
+        spec: {
+            nodeName,
+            tolerations: [{ operator: "Exists" }],
+            activeDeadlineSeconds: LIFETIME,
+            terminationGracePeriodSeconds: 1,
+            automountServiceAccountToken: false,
+            enableServiceLinks: false,
+            securityContext: { runAsNonRoot: true, runAsUser: 65535, seccompProfile: { type: "RuntimeDefault" } },
+            containers: [
+                {
+                    name: "pause",
+                    image,
+                    // The kubelet reports the sandbox's address even if a custom runtime has another pause image.
+                    imagePullPolicy: "Never",
+                    resources: { requests: { cpu: "0", memory: "0" }, limits: { cpu: "1", memory: "64Mi" } },
+                    securityContext: {
+                        allowPrivilegeEscalation: false,
+                        readOnlyRootFilesystem: true,
+                        capabilities: { drop: ["ALL"] },
+                    },
+                },
+            ],
+        },
+    };
+}

@@ -1,0 +1,62 @@
+/** Compares a host's pod network with the pod CIDRs of its Node. */
+import { BlockList } from "node:net";
+import type { NodeObject } from "../../model/cluster";
+import { isCidr, type PodNetwork } from "../../model/pod-network";
+
+type Subject = Pick<NodeObject, "name" | "annotations" | "podCidrs">;
+
+/** kube-router prefers this annotation to the Node's spec. */
+const OVERRIDE = "kube-router.io/pod-cidrs";
+
+export function assignedCidrs({ annotations, podCidrs = [] }: Subject): readonly string[] {
+    return (annotations[OVERRIDE]?.split(",") ?? podCidrs).filter(isCidr);
+}
+
+/** The parts of the host's network that belong to an earlier Node, or undefined. IP families that the Node lacks are not judged. */
+export function staleNetwork(network: PodNetwork | undefined, node: Subject | undefined): PodNetwork | undefined {
+    if (network === undefined || node === undefined) return undefined;
+    const assigned = assignedCidrs(node);
+    const isStale = (cidr: string): boolean =>
+        assigned.some((own) => familyOf(own) === familyOf(cidr)) && !assigned.some((own) => isSameNetwork(own, cidr));
+    const ranges = network.ranges.filter(isStale);
+    const gateways = network.gateways.filter(isStale);
+    // A further address on a bridge that has the right one does no harm.
+    const lacksGateway = gateways.some((stale) =>
+        network.gateways.every((one) => familyOf(one) !== familyOf(stale) || isStale(one)),
+    );
+    return ranges.length > 0 || lacksGateway ? { ranges, gateways } : undefined;
+}
+
+/** Whether the network disagrees with the Node, or may do so once the Node has registered and has its CIDRs. */
+export function mayHaveStaleNetwork(network: PodNetwork | undefined, node: Subject | undefined): boolean {
+    if (network === undefined || network.ranges.length + network.gateways.length === 0) return false;
+    return node === undefined || assignedCidrs(node).length === 0 || staleNetwork(network, node) !== undefined;
+}
+
+export function podNetworkDrift(network: PodNetwork | undefined, node: Subject | undefined): string[] {
+    const stale = staleNetwork(network, node);
+    return stale === undefined || node === undefined ? [] : [describeStale(stale, node)];
+}
+
+export function describeStale({ ranges, gateways }: PodNetwork, node: Subject): string {
+    const used = (ranges.length > 0 ? ranges : gateways).join(", ");
+    return `the host's pod network uses ${used}, but the pod CIDR of Node ${node.name} is ${assignedCidrs(node).join(", ")}`;
+}
+
+/** The Node's CIDRs that are not among `ranges`. */
+export function missingCidrs(ranges: readonly string[], node: Subject): string[] {
+    return assignedCidrs(node).filter((own) => !ranges.some((range) => isSameNetwork(own, range)));
+}
+
+function familyOf(cidr: string): "ipv4" | "ipv6" {
+    return cidr.includes(":") ? "ipv6" : "ipv4";
+}
+
+function isSameNetwork(one: string, other: string): boolean {
+    const [network = "", length] = one.split("/");
+    const [address = "", otherLength] = other.split("/");
+    if (familyOf(one) !== familyOf(other) || length !== otherLength) return false;
+    const list = new BlockList();
+    list.addSubnet(network, Number(length), familyOf(one));
+    return list.check(address, familyOf(other));
+}

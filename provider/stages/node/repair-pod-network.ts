@@ -1,0 +1,46 @@
+import { parseRouterConfig } from "../../adapters/k0s/router-config";
+import type { Look } from "../../basics/deadline";
+import { CommandError } from "../../basics/errors";
+import { assignedCidrs, describeStale, missingCidrs, staleNetwork } from "../../decide/host/pod-network";
+import type { NodeObject } from "../../model/cluster";
+import { ROUTER_CONFIG } from "../../model/pod-network";
+import { nothingToDo, type Outcome, withWarning } from "../stage";
+import type { NodeHost, PodWait } from "./node-host";
+
+/** The controller manager assigns them after the Node has registered. */
+export function withPodCidrs(node: NodeObject): Look<NodeObject> {
+    return assignedCidrs(node).length > 0 ? { done: node } : { seen: `Node ${node.name} has no pod CIDR` };
+}
+
+/**
+ * Removes what an earlier Node's pod CIDRs have left on the host, and restarts the pods that have addresses from them (safety.md 13).
+ * The CIDRs of a Node cannot be changed, and the old ones may belong to another Node by now.
+ */
+export async function repairPodNetwork(
+    { target, inputs, cluster: { kube } }: NodeHost,
+    node: NodeObject,
+    { stage, deadline }: PodWait,
+): Promise<Outcome> {
+    const { podNetwork } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    const stale = staleNetwork(podNetwork, node);
+    if (stale === undefined) return nothingToDo("the host agrees with its Node");
+    const config = parseRouterConfig((await target.readFile(ROUTER_CONFIG, deadline))?.toString() ?? "");
+    if (config === undefined)
+        throw new CommandError({
+            stage,
+            host: target.address,
+            what: `${describeStale(stale, node)}, and ${ROUTER_CONFIG} cannot be parsed`,
+            advice: "Delete that file and reboot the host, then repeat the command.",
+        });
+
+    // kube-router reads its Node only at its start, so one that has not configured the new CIDRs still announces the old ones.
+    // It is restarted first, because the corrected file no longer shows that.
+    const missing = missingCidrs(config.ranges, node);
+    if (missing.length > 0) {
+        const routers = (await kube.system.podsOn(node.name)).filter(({ component }) => component === "kube-router");
+        for (const { name } of routers) await kube.system.deletePod(name);
+    }
+    await target.writeFile(ROUTER_CONFIG, config.replacing(stale.ranges, missing), 0o644, deadline);
+    await target.releasePodAddresses(config.name, stale.gateways, deadline);
+    return withWarning(`${describeStale(stale, node)}; its pods restart with new addresses`);
+}

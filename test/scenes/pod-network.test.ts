@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { closeAll } from "../../provider/adapters/ssh/pool";
+import type { Bag } from "../../provider/model/bag";
+import { type Simulation, startSimulation } from "../world/sim";
+import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
+import { addDaemonSet } from "../world/sim/k0s/system-pods";
+import { RESOURCES } from "../world/sim/model/store";
+import { checked, created, programOf } from "../world/sim/program-of";
+import { StatusError } from "../world/sim/servers/api-request";
+import { newRun, worker } from "../world/support/provider";
+
+describe("a worker's pod network", () => {
+    const QUICK = { timeouts: { ready: 2 } };
+    const NEW_FLAG = { ...QUICK, installFlags: ["--debug"] };
+    let sim: Simulation;
+
+    beforeEach(async () => {
+        newRun();
+        sim = await startSimulation({ speed: 100, wobble: false });
+        sim.host("c1", { address: "10.77.0.11" });
+        sim.host("w1", { address: "10.77.0.31" });
+        sim.bootstrapController("c1");
+        enableSandboxes(sim.cluster);
+    });
+
+    afterEach(async () => {
+        closeAll();
+        newRun();
+        await sim.close();
+    });
+
+    interface Resource {
+        readonly id: string;
+        readonly outs: Bag;
+    }
+    const join = (more: Bag = {}): Promise<Resource> => created(worker, programOf(sim, "w1", more));
+    const refresh = async ({ id, outs }: Resource): Promise<Resource> => {
+        newRun();
+        return { id, outs: (await worker.read(id, outs)).props ?? {} };
+    };
+    const up = async ({ id, outs }: Resource, more: Bag = {}): Promise<Resource> => {
+        newRun();
+        return { id, outs: (await worker.update(id, outs, await checked(worker, programOf(sim, "w1", more)))).outs };
+    };
+    const probes = (): string[] =>
+        sim.cluster.store
+            .list(RESOURCES.pods)
+            .flatMap(({ metadata: { name } }) => (name.includes("probe") ? name : []));
+    const podWrites = (): string[] =>
+        sim.events.flatMap(({ kind, what }) => (kind === "api-write" && what.includes("/pods") ? what : []));
+    const assertRange = (cidr: string): void => {
+        assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"], cidr);
+        assert.deepEqual([rangesOn(sim.find("w1")), sim.find("w1").gateways], [[cidr], [cidr.replace(".0/", ".1/")]]);
+    };
+
+    it("is proven by a pod that is deleted afterwards, along with that of a killed run", async () => {
+        const labels = { "app.kubernetes.io/component": "pulumi-mke-probe" };
+        const metadata = { name: "pulumi-mke-probe-left", namespace: "kube-system", labels };
+        sim.cluster.store.create(RESOURCES.pods, {
+            metadata,
+            spec: { nodeName: "w1" },
+            status: { podIP: "10.244.9.2" },
+        });
+        await join();
+        assert.deepEqual(
+            podWrites().map((write) => write.split(" ")[0]),
+            ["POST", "DELETE", "DELETE"],
+        );
+        assert.deepEqual(probes(), []);
+    });
+
+    it("fails a join with the CNI's error if a pod gets no address", async () => {
+        sim.find("w1").cniError = "no IP ranges specified";
+        await assert.rejects(
+            join(QUICK),
+            /gets no address on Node w1; .*CreatePodSandboxError: .*no IP ranges specified/,
+        );
+        assert.deepEqual(probes(), []);
+    });
+
+    it('is not probed with waitFor: "registered"', async () => {
+        sim.find("w1").cniError = "no IP ranges specified";
+        await join({ ...QUICK, waitFor: "registered" });
+        assert.deepEqual(podWrites(), []);
+    });
+
+    it("does not fail a join if admission forbids the pod", async () => {
+        sim.find("w1").cniError = "no IP ranges specified";
+        const { store } = sim.cluster;
+        const create = store.create.bind(store);
+        let refusals = 0;
+        store.create = (resource, object) => {
+            if (resource !== RESOURCES.pods) return create(resource, object);
+            refusals += 1;
+            throw new StatusError(403, "Forbidden", "denied by policy");
+        };
+        await join();
+        assert.equal(refusals, 1);
+    });
+
+    it("rolls back a settings change after which pods get no address", async () => {
+        const joined = await join();
+        sim.onEvent(({ what, values }) => {
+            if (what === "service" && values?.["ACTION"] === "restart")
+                sim.find("w1").cniError = sim.find("w1").cniError === undefined ? "broken" : undefined;
+        });
+        await assert.rejects(up(joined, NEW_FLAG), /gets no address[^]*Its old settings were restored/);
+    });
+
+    it("completes a settings change if pods got no address before", async () => {
+        const joined = await join();
+        sim.find("w1").cniError = "broken";
+        await up(joined, NEW_FLAG);
+        assert.match(sim.find("w1").files.text("/etc/systemd/system/k0sworker.service") ?? "", /--debug/);
+    });
+
+    it("moves to the new pod CIDR when a deleted Node is repaired", async () => {
+        const joined = await join();
+        assertRange("10.244.1.0/24");
+        sim.cluster.store.delete(RESOURCES.nodes, "w1");
+        const repaired = await up(await refresh(joined));
+        assertRange("10.244.2.0/24");
+        assert.deepEqual((await refresh(repaired)).outs["drift"], []);
+    });
+
+    it("is drift if it disagrees with the Node, and up restarts only kube-router and the pods", async () => {
+        const joined = await join();
+        const host = sim.find("w1");
+        host.files.write(ROUTER_CONFIG, host.files.text(ROUTER_CONFIG)?.replace("244.1.", "244.7.") ?? "");
+        host.gateways = ["10.244.7.1/24"];
+        addDaemonSet(sim.cluster, "kube-router");
+        const { store, watchers } = sim.cluster;
+        const ownerReferences = [{ kind: "DaemonSet", name: "kube-router" }];
+        const status = { conditions: [{ type: "Ready", status: "True" }], containerStatuses: [{ ready: true }] };
+        const router = (name: string): unknown =>
+            store.create(RESOURCES.pods, {
+                metadata: { name, namespace: "kube-system", ownerReferences },
+                ...{ spec: { nodeName: "w1" }, status },
+            });
+        router("old");
+        watchers.push((_, { metadata }, change) => {
+            if (metadata.name === "old" && change === "deleted") router("new");
+        });
+
+        const drifted = await refresh(joined);
+        assert.deepEqual(drifted.outs["drift"], [
+            "the host's pod network uses 10.244.7.0/24, but the pod CIDR of Node w1 is 10.244.1.0/24",
+        ]);
+        const since = sim.events.length;
+        const repaired = await up(drifted);
+        assertRange("10.244.1.0/24");
+        assert.notEqual(store.get(RESOURCES.pods, "new", "kube-system"), undefined);
+        assert.ok(!sim.events.slice(since).some(({ what }) => what === "service"));
+        assert.deepEqual((await refresh(repaired)).outs["drift"], []);
+    });
+});

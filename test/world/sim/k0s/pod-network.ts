@@ -1,0 +1,76 @@
+/** Pod CIDRs, and kube-router's state on a host. */
+import type { SimHost } from "../model/host";
+import { type KubeObject, RESOURCES } from "../model/store";
+import type { SimCluster } from "./cluster";
+
+export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
+const NAMESPACE = "kube-system";
+
+const allocated = new WeakMap<SimCluster, number>();
+
+/** Like the controller manager, continues after the last allocation, so a deleted Node's range is not reused soon. */
+export function nextPodCidr(cluster: SimCluster): string {
+    const used = cluster.store.list(RESOURCES.nodes).map(({ spec }) => spec?.["podCIDR"]);
+    for (let index = allocated.get(cluster) ?? 0; ; index += 1) {
+        const cidr = `10.${244 + Math.floor(index / 256)}.${index % 256}.0/24`;
+        if (used.includes(cidr)) continue;
+        allocated.set(cluster, index + 1);
+        return cidr;
+    }
+}
+
+/** kube-router adds the Node's CIDR to those that it finds. The first pod gives the bridge its address. */
+export function startRouter({ store }: SimCluster, host: SimHost, nodeName: string): void {
+    const cidr = String(store.get(RESOURCES.nodes, nodeName)?.spec?.["podCIDR"]);
+    const ranges = [...new Set([...rangesOn(host), cidr])].map((subnet) => [{ subnet }]);
+    const bridge = { type: "bridge", bridge: "kube-bridge", ipam: { type: "host-local", ranges } };
+    host.files.write(ROUTER_CONFIG, JSON.stringify({ name: "mynet", plugins: [bridge] }));
+    addPod(host);
+}
+
+export function rangesOn({ files }: SimHost): string[] {
+    return [...(files.text(ROUTER_CONFIG) ?? "").matchAll(/"subnet":"([^"]+)"/g)].map(([, cidr = ""]) => cidr);
+}
+
+/** As the bridge plugin: returns why the pod gets no address. */
+function addPod(host: SimHost): string | undefined {
+    if (host.cniError !== undefined) return host.cniError;
+    for (const gateway of rangesOn(host).map((cidr) => cidr.replace(".0/", ".1/"))) {
+        if (host.gateways.length === 0) host.gateways.push(gateway);
+        if (!host.gateways.includes(gateway))
+            return `"kube-bridge" already has an IP address different from ${gateway}`;
+    }
+    return undefined;
+}
+
+/** Publishes the pause image, without which the provider starts no pod, and lets the kubelets start sandboxes for new pods. */
+export function enableSandboxes(cluster: SimCluster): void {
+    const metadata = { name: "worker-config-default-1.36", namespace: NAMESPACE };
+    const data = { pauseImage: JSON.stringify({ image: "registry.test/pause", version: "3.10" }) };
+    if (cluster.store.get(RESOURCES.configMaps, metadata.name, NAMESPACE) === undefined)
+        cluster.store.create(RESOURCES.configMaps, { metadata, data });
+    cluster.watchers.push((resource, object, change) => {
+        if (resource === RESOURCES.pods && change === "created" && object.status === undefined)
+            cluster.world.clock.after(1, () => startSandbox(cluster, object));
+    });
+}
+
+function startSandbox(cluster: SimCluster, pod: KubeObject): void {
+    const { name, namespace } = pod.metadata;
+    if (cluster.store.get(RESOURCES.pods, name, namespace) === undefined) return;
+    const kubelet = cluster.kubelets.get(String(pod.spec?.["nodeName"]));
+    const error = kubelet?.running === true ? addPod(kubelet.host) : "";
+    if (kubelet !== undefined && error === undefined) {
+        const status = { phase: "Running", podIP: rangesOn(kubelet.host)[0]?.replace(".0/24", ".2") };
+        return cluster.store.update(RESOURCES.pods, name, (changed) => void (changed.status = status), namespace);
+    }
+    if (error) kubelet?.host.units.installed?.log(sandboxErrorLine(name, error, cluster.now()));
+    cluster.world.clock.after(12, () => startSandbox(cluster, pod));
+}
+
+function sandboxErrorLine(pod: string, cause: string, time: string): string {
+    const quoted = JSON.stringify;
+    const error = `failed to "CreatePodSandbox" for "${pod}" with CreatePodSandboxError: ${quoted(`failed to setup network for sandbox: ${cause}`)}`;
+    const klog = `E0101 00:00:00.000000     412 pod_workers.go:1324] "Error syncing pod, skipping" err=${quoted(error)} pod="${NAMESPACE}/${pod}"`;
+    return `time="${time}" level=info msg=${quoted(klog)} component=kubelet stream=stderr`;
+}
