@@ -44,6 +44,26 @@ function unwrapped(value: unknown): unknown {
     return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, unwrapped(entry)]));
 }
 
+interface StoredResource {
+    readonly urn: string;
+    readonly type: string;
+    readonly id: string;
+    readonly inputs: Values;
+    readonly outputs: Values;
+    readonly dependencies?: readonly string[];
+    readonly initErrors?: readonly string[];
+}
+
+/** The dynamic resources of a decrypted state, by name, as the provider receives them. */
+export function resourcesIn({ deployment }: Deployment): Map<string, StoredResource> {
+    const { resources } = unwrapped(deployment) as { readonly resources: readonly StoredResource[] };
+    return new Map(resources.filter(({ type }) => type.includes(":dynamic")).map((one) => [nameOf(one.urn), one]));
+}
+
+export function nameOf(urn: string): string {
+    return urn.split("::").at(-1) ?? "";
+}
+
 export interface Login extends ConnectionArgs {
     readonly privateKey: string;
     readonly proxy: ProxyConnectionArgs & { readonly port: number };
@@ -51,10 +71,9 @@ export interface Login extends ConnectionArgs {
 
 /** What a decrypted state holds of the resource of that name. */
 export function outputsIn(state: Deployment, name: string): Values & { readonly connection: Login } {
-    const { resources } = state.deployment as { resources: { urn: string; outputs?: Values }[] };
-    const outputs = resources.find(({ urn }) => urn.endsWith(`::${name}`))?.outputs;
+    const outputs = resourcesIn(state).get(name)?.outputs;
     if (outputs === undefined) throw new Error(`${name} is not in the state`);
-    return unwrapped(outputs) as Values & { readonly connection: Login };
+    return outputs as Values & { readonly connection: Login };
 }
 
 /**

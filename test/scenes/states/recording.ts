@@ -4,7 +4,7 @@ import type { Deployment } from "@pulumi/pulumi/automation";
 import { k0sProgram, RESOURCES, type Simulation } from "../../world/sim";
 import { versionOfProgram } from "../../world/sim/model/k0s-program";
 import { root } from "../../world/support/root";
-import { CUSTOM, type SceneName, startCluster } from "./scenes";
+import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
 
 const FOLDER = join(root, "test", "scenes", "states");
 /** What a removal looks at or takes away outside k0s's data directory. */
@@ -27,7 +27,7 @@ export interface Recording {
     readonly nodes: Readonly<Record<string, RecordedNode>>;
     /** etcd member IDs, hexadecimal, by the name of the member. */
     readonly members: Readonly<Record<string, string>>;
-    /** `pulumi stack export`: secrets are encrypted with the passphrase of `test/world/support/engine.ts`. */
+    /** `pulumi stack export`: secrets are encrypted with the passphrase of `test/world/support/engine-backend.ts`. */
     readonly state: Deployment;
 }
 
@@ -123,6 +123,25 @@ export function releases(): string[] {
         .filter((entry) => entry.isDirectory())
         .map((entry) => entry.name)
         .sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+}
+
+export interface Recorded {
+    readonly release: string;
+    readonly name: SceneName;
+    /** It is the oldest or the newest recording of its scene. */
+    readonly isOutermost: boolean;
+}
+
+export function allRecorded(): Recorded[] {
+    return (Object.keys(SCENES) as SceneName[]).flatMap((name) =>
+        releases()
+            .filter((release) => isRecorded(release, name))
+            .map((release, at, all) => ({ release, name, isOutermost: at === 0 || at === all.length - 1 })),
+    );
+}
+
+export function machineIdsOf({ machines }: Recording): Record<string, string> {
+    return Object.fromEntries(Object.entries(machines).map(([name, { machineId }]) => [name, machineId]));
 }
 
 export function isRecorded(release: string, scene: SceneName): boolean {

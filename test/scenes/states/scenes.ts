@@ -1,3 +1,4 @@
+import type { Resource } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type ConnectionArgs, MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import { K0S_VERSION, type Simulation, startSimulation } from "../../world/sim";
@@ -98,8 +99,11 @@ export function resourceOf({ components }: Scene, machine: string): string {
 }
 
 /** Blank machines; `machineIds`: those they had when the state was recorded. */
-export async function startMachines(machineIds: Readonly<Partial<Record<string, string>>> = {}): Promise<Simulation> {
-    const sim = await startSimulation({ speed: SPEED });
+export async function startMachines(
+    machineIds: Readonly<Partial<Record<string, string>>> = {},
+    speed = SPEED,
+): Promise<Simulation> {
+    const sim = await startSimulation({ speed });
     for (const [name, address] of Object.entries(MACHINES)) {
         const machineId = machineIds[name];
         sim.host(name, { address, ...(machineId !== undefined && { machineId }) });
@@ -126,12 +130,18 @@ const CLUSTERS = {
  * The program that the state was made with, or one that says the same in fewer words. The others depend on c1, which so is adopted
  * first and goes last.
  */
-export function programOf(
-    scene: Scene,
-    connection: ConnectionArgs,
-    form: keyof typeof CLUSTERS = "recorded",
-): PulumiFn {
-    if (scene.components !== undefined) return componentProgram(scene, connection);
+export function programOf(scene: Scene, connection: ConnectionArgs, form?: Form): PulumiFn {
+    return () => Promise.resolve(void declareNodes(scene, connection, form));
+}
+
+export type Form = keyof typeof CLUSTERS;
+
+export function formsOf({ components }: Scene): readonly Form[] {
+    return components === undefined ? ["recorded", "short"] : ["recorded"];
+}
+
+export function declareNodes(scene: Scene, connection: ConnectionArgs, form: Form = "recorded"): Resource[] {
+    if (scene.components !== undefined) return declareComponents(scene, connection);
     const { controllers, workers, isCustomized = false } = scene;
     const hosts = (["c1", "c2", "c3"] as const).map((name) => MACHINES[name]);
     const common = (name: Machine) => ({
@@ -142,20 +152,21 @@ export function programOf(
         timeouts: { connect: 60 },
         ...(isCustomized && name !== "c1" && CUSTOM),
     });
-    return () => {
-        const first = new MkeControllerNode("c1", { ...common("c1"), onLastController: "reset" });
-        const options = { dependsOn: first };
-        for (const name of controllers.filter((other) => other !== "c1")) {
-            new MkeControllerNode(name, { ...common(name), installFlags: ["--debug"] }, options);
-        }
-        for (const name of workers) {
-            new MkeWorkerNode(name, { ...common(name), labels: { zone: "a" }, drain: { timeout: 60 } }, options);
-        }
-        return Promise.resolve();
-    };
+    const first = new MkeControllerNode("c1", { ...common("c1"), onLastController: "reset" });
+    const options = { dependsOn: first };
+    return [
+        first,
+        ...controllers
+            .filter((other) => other !== "c1")
+            .map((name) => new MkeControllerNode(name, { ...common(name), installFlags: ["--debug"] }, options)),
+        ...workers.map(
+            (name) =>
+                new MkeWorkerNode(name, { ...common(name), labels: { zone: "a" }, drain: { timeout: 60 } }, options),
+        ),
+    ];
 }
 
-function componentProgram(scene: Scene, connection: ConnectionArgs): PulumiFn {
+function declareComponents(scene: Scene, connection: ConnectionArgs): Resource[] {
     const { controllers, workers, components, isBootstrapped = false, upgradesTo } = scene;
     const isRecords = components === "records";
     const common = (names: readonly Machine[]) => ({
@@ -166,13 +177,15 @@ function componentProgram(scene: Scene, connection: ConnectionArgs): PulumiFn {
         preflight: { os: false, minDiskMiB: false as const },
         ...(upgradesTo !== undefined && { upgrade: "in-place" as const, k0s: { version: upgradesTo } }),
     });
-    return () => {
-        const { cluster } = new MkeControlPlane("controller", {
-            ...common(controllers),
-            ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
-            ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
-        });
-        new MkeWorkerPool("worker", { ...common(workers), cluster, ...(isRecords && { maxUnavailable: "25%" }) });
-        return Promise.resolve();
-    };
+    const { cluster, nodes } = new MkeControlPlane("controller", {
+        ...common(controllers),
+        ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
+        ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
+    });
+    const pool = new MkeWorkerPool("worker", {
+        ...common(workers),
+        cluster,
+        ...(isRecords && { maxUnavailable: "25%" }),
+    });
+    return [...Object.values(nodes), ...Object.values(pool.nodes)];
 }

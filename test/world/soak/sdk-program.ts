@@ -11,14 +11,22 @@ export interface Registrations extends Required<Pick<UpOptions, "dependencies">>
 let queue: Promise<unknown> = Promise.resolve();
 
 /** Runs a program against the real SDK classes and returns what they tell the engine. `declare` returns the nodes. */
-export async function register(stack: string, declare: () => readonly pulumi.Resource[]): Promise<Registrations> {
-    const registrations = await tryRegister(stack, declare);
+export async function register(
+    stack: string,
+    declare: () => readonly pulumi.Resource[],
+    project?: string,
+): Promise<Registrations> {
+    const registrations = await tryRegister(stack, declare, project);
     if (registrations.programError !== undefined) throw registrations.programError;
     return registrations;
 }
 
 /** Like `register`, for a program that may throw: the nodes that it has yielded by then still reach the engine. */
-export function tryRegister(stack: string, declare: () => Iterable<pulumi.Resource>): Promise<Registrations> {
+export function tryRegister(
+    stack: string,
+    declare: () => Iterable<pulumi.Resource>,
+    project = "project",
+): Promise<Registrations> {
     const result = queue.then(async () => {
         const program = new Map<string, Bag>();
         const newResource: pulumi.runtime.Mocks["newResource"] = ({ name, type, custom, inputs }) => {
@@ -27,7 +35,7 @@ export function tryRegister(stack: string, declare: () => Iterable<pulumi.Resour
                 program.set(name, { ...plain, ...(type.endsWith("WorkerNode") && { role: "worker" }) });
             return { id: name, state: plain };
         };
-        await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, "project", stack, false, "organization");
+        await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, false, "organization");
         const told = listen();
         const nodes: pulumi.Resource[] = [];
         let programError: Error | undefined;

@@ -3,6 +3,8 @@ import { createRequire } from "node:module";
 import { delimiter, dirname, join } from "node:path";
 import type { UpdateSummary } from "@pulumi/pulumi/automation";
 
+export const PASSPHRASE = "test";
+
 /** Of all stacks of the tests. */
 export const PROJECT = "mke";
 
@@ -34,7 +36,7 @@ export function environment(folder: string): Record<string, string> {
     const sdk = dirname(createRequire(__filename).resolve("@pulumi/pulumi/package.json"));
     return {
         PULUMI_BACKEND_URL: backendOf(folder),
-        PULUMI_CONFIG_PASSPHRASE: "test",
+        PULUMI_CONFIG_PASSPHRASE: PASSPHRASE,
         PULUMI_SKIP_UPDATE_CHECK: "true",
         PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
         PATH: `${sdk}${delimiter}${process.env["PATH"] ?? ""}`,

@@ -1,0 +1,28 @@
+/** What must be true of the simulation, with or without the real engine. */
+import assert from "node:assert/strict";
+import type { Simulation } from "../../world/sim";
+import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
+import { CUSTOM, type Scene } from "./scenes";
+
+/** The machines whose nodes were not ready when the state was recorded. */
+export function troubledIn({ status }: Scene): string[] {
+    return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
+}
+
+export function assertRunning(sim: Simulation, { status, controllers, upgradesTo }: Scene): void {
+    for (const machine of Object.keys(status)) assert.equal(sim.find(machine).units.installed?.active, "active");
+    assert.deepEqual(sim.memberNames(), [...controllers]);
+    if (upgradesTo !== undefined) {
+        assert.deepEqual(new Set(sim.hosts.map(runningVersion)), new Set([upgradesTo]));
+        assert.deepEqual(upgradeLeftovers(sim), []);
+    }
+    sim.assertInvariants();
+}
+
+export function assertErased({ hosts }: Simulation): void {
+    for (const { name, units, files } of hosts) {
+        assert.equal(units.installed, undefined, `${name} still runs k0s`);
+        for (const path of ["/etc/pulumi-mke", "/etc/k0s", "/var/lib/k0s", ...Object.keys(CUSTOM.files)])
+            assert.ok(!files.exists(path), `${path} is left on ${name}`);
+    }
+}

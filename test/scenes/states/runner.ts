@@ -1,0 +1,72 @@
+/** Child process of `states.test.ts`: checks a recorded state without the engine. */
+import assert from "node:assert/strict";
+import type { Deployment } from "@pulumi/pulumi/automation";
+import type { Simulation } from "../../world/sim";
+import { serveCases } from "../../world/soak/forked";
+import { register } from "../../world/soak/sdk-program";
+import { type Outcome, Stack } from "../../world/soak/stack";
+import { assertErased, assertRunning, troubledIn } from "./checks";
+import { decrypted } from "./decrypt";
+import { fit, nameOf, resourcesIn } from "./fit";
+import { allRecorded, machineIdsOf, readRecording } from "./recording";
+import { declareNodes, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
+
+serveCases(async (index) => {
+    const { release, name } = allRecorded()[index] ?? assert.fail(`there is no state ${index}`);
+    const recording = readRecording(release, name);
+    const sim = await startMachines(machineIdsOf(recording), 1);
+    try {
+        const stack = new Stack("test", await sim.anotherBastion(), []);
+        load(stack, fit(sim, recording, decrypted(recording.state)));
+        await check(sim, stack, SCENES[name]);
+    } finally {
+        await sim.close();
+    }
+});
+
+function load(stack: Stack, state: Deployment): void {
+    for (const [name, { id, inputs, outputs, dependencies = [], initErrors }] of resourcesIn(state)) {
+        const dependsOn = dependencies.map(nameOf);
+        stack.state.set(name, { id, inputs, outs: outputs, dependsOn, isUnfinished: initErrors !== undefined });
+    }
+}
+
+async function check(sim: Simulation, stack: Stack, scene: Scene): Promise<void> {
+    const up = async (): Promise<string[]> => {
+        const declare = () => declareNodes(scene, sim.connectionArgs("c1"));
+        const { program, dependencies } = await register(stack.name, declare, "mke");
+        return summary(await stack.up(program, { dependencies })).sort();
+    };
+    const outputs = () => [...stack.state].map(([name, { outs }]) => [name, outs]);
+    const statuses = () =>
+        Object.keys(scene.status).map((one) => stack.state.get(resourceOf(scene, one))?.outs["status"]);
+    for (const stopped of scene.stopped) sim.find(stopped).stopService();
+    const [stored, troubled] = [new Map(stack.state), troubledIn(scene)];
+    assert.deepEqual(statuses(), Object.values(scene.status));
+
+    const before = outputs();
+    assert.deepEqual(errorsOf(await stack.refresh()), []);
+    assert.deepEqual(outputs(), before, "a refresh finds what was recorded");
+
+    for (const [name, kept] of stored) stack.state.set(name, kept);
+    assert.deepEqual(await up(), troubled.map((machine) => `update ${resourceOf(scene, machine)}`).sort());
+    assert.deepEqual(new Set(statuses()), new Set(["ready"]));
+    assertRunning(sim, scene);
+
+    const errors = errorsOf(await stack.up(new Map()));
+    if (scene.components === "lists") {
+        assert.match(errors.join(), /minControllers|onDestroy/);
+        assert.deepEqual(sim.memberNames(), [...scene.controllers]);
+    } else {
+        assert.deepEqual(errors, []);
+        assertErased(sim);
+    }
+}
+
+function summary(outcomes: readonly Outcome[]): string[] {
+    return outcomes.map(({ what, node, error }) => `${what} ${node}${error ? `: ${error.message}` : ""}`);
+}
+
+function errorsOf(outcomes: readonly Outcome[]): string[] {
+    return summary(outcomes.filter(({ error }) => error !== undefined));
+}
