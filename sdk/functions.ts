@@ -1,7 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { InputError, MkeError } from "../provider/basics/errors";
-import type { ClusterReport } from "../provider/inspect";
 import type { Bag } from "../provider/model/bag";
+import type { ClusterReport } from "../provider/model/report";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
 import { pendingFor } from "./pending";
 import { showPlainly } from "./program-error";

@@ -58,5 +58,12 @@ export type {
     Timeouts,
 } from "../provider/model/inputs";
 export type { Origin } from "../provider/model/host";
-export type { NodeStatus } from "../provider/state/outputs";
-export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../provider/inspect";
+export type { NodeStatus } from "../provider/model/outputs";
+export type {
+    ClusterReport,
+    LockReport,
+    MemberReport,
+    NodeReport,
+    OperationReport,
+    Owner,
+} from "../provider/model/report";

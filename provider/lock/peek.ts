@@ -1,6 +1,7 @@
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { defined } from "../basics/defined";
 import type { OperationRecord } from "../model/host";
+import type { LockSeen } from "../model/report";
 import { isFree, leaseNameOf, LOCK_NAMESPACE, type OperationLock, ownerOfHolder, PLACE_ANNOTATION } from "./leases";
 import { recordAbout, recordsIn, type RecordSubject } from "./records";
 import { age } from "./refusal";
@@ -22,20 +23,6 @@ export async function recordLeft(
 export async function isHeld(kube: Kube, kind: OperationLock): Promise<boolean> {
     const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
     return lease !== undefined && !isFree(lease);
-}
-
-/** A lock that somebody holds, or was killed with. Times in seconds. */
-export interface LockSeen {
-    /** Of its Lease in `kube-system`. */
-    readonly name: string;
-    /** organisation/project/stack/name of the resource that is worked on. */
-    readonly owner: string;
-    /** Machine and process, where it says so. */
-    readonly place?: string;
-    readonly heldFor: number;
-    readonly renewedAgo: number;
-    /** What it lives without a renewal: whoever renewed it longer ago has ended, or cannot reach the cluster. */
-    readonly lifetime: number;
 }
 
 /** `now`: milliseconds since 1970. */
