@@ -2,7 +2,6 @@ import { normalAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
 import { defined } from "../basics/defined";
 import type { GivenInputs, NodeInputs, NodeKind } from "../model/inputs";
-import { controllerCount } from "./connection-schema";
 import { withLogins, withoutRepeatedLogins } from "./controllers";
 import { filesInPlace } from "./host-files";
 import { isEncrypted, privateKey as keyText } from "./key-text";
@@ -10,7 +9,7 @@ import { k0sConfiguration } from "./k0s-configuration";
 import { checkAlias } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
-import { type Bag, bagOf, holdsUnknown, isBag, isMissing, UNKNOWN } from "../model/bag";
+import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
 import { lifecycleIn } from "../model/intent";
 import { STORED_MANIFEST } from "../model/manifest";
 import { incompleteVersion } from "../model/k0s-version";
@@ -28,14 +27,8 @@ export interface CheckResult {
 export function check(kind: NodeKind, news: Bag): CheckResult {
     const { __provider: _, intent, [STORED_MANIFEST]: _manifest, lifecycle: declared, ...given } = news;
     const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
-    const { manifest, minControllers } = bagOf(intent);
-    const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, (shaped, report) => {
-        combinations(shaped, report);
-        // With `onDestroy: "reset"`, only the intent holds the program's limit.
-        const isElsewhere = !isMissing(minControllers) && minControllers !== bagOf(shaped["cluster"])["minControllers"];
-        if (isElsewhere && minControllers !== UNKNOWN)
-            controllerCount()(minControllers, "cluster.minControllers", report);
-    });
+    const { manifest } = bagOf(intent);
+    const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, combinations);
     const cluster = withoutRepeatedLogins(inputs["cluster"]);
     return { inputs: { ...inputs, ...defined({ cluster, lifecycle, [STORED_MANIFEST]: manifest }) }, failures };
 }

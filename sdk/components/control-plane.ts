@@ -14,7 +14,7 @@ import { lift } from "../lift";
 import { ProgramError } from "../program-error";
 import { Bootstrap } from "./bootstrap";
 import { confirmOtherControllers, requireNamedControllers } from "./empty-control-plane";
-import { validateComponent } from "./validate";
+import { validateComponent, validMinimum } from "./validate";
 
 /** Controller inputs that apply to all hosts unless a host overrides them. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
@@ -117,7 +117,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
         // In place a machine waits for the nodes before it, which have to know all addresses.
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
-        const minControllers = args.cluster?.minControllers;
+        const limit = args.cluster?.minControllers;
+        const minControllers = onDestroy === "reset" ? validMinimum(name, limit) : limit;
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const place of places.slice(1))
             dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });

@@ -1,5 +1,6 @@
 /** Checks what only a component sees: its own inputs and all names. The provider checks the values that reach a node. */
 import { isIP } from "node:net";
+import type * as pulumi from "@pulumi/pulumi";
 import { controllerCount } from "../../provider/inputs/connection-schema";
 import { hints } from "../../provider/inputs/hints";
 import { maxUnavailable, NODE_FIELDS } from "../../provider/inputs/schema";
@@ -15,6 +16,7 @@ import {
 } from "../../provider/inputs/shape";
 import { type Bag, isBag, isMissing } from "../../provider/model/bag";
 import type { NodeKind } from "../../provider/model/inputs";
+import { whenKnown } from "../lift";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 
@@ -39,20 +41,39 @@ const callback: Shape = (value, at, report) => {
     return value;
 };
 
-const clusterSettings: Shape = (value, at, report) => {
-    if (value instanceof Promise || !isBag(value)) return plain(object({}))(value, at, report);
-    const limit = value["minControllers"];
-    if (!isMissing(limit)) unlessPending(controllerCount())(limit, `${at}.minControllers`, report);
-    return value;
-};
+/** `checksMinimum`: see `validMinimum`. */
+function clusterSettings(checksMinimum: boolean): Shape {
+    return (value, at, report) => {
+        if (value instanceof Promise || !isBag(value)) return plain(object({}))(value, at, report);
+        const limit = value["minControllers"];
+        if (checksMinimum && !isMissing(limit)) unlessPending(controllerCount())(limit, `${at}.minControllers`, report);
+        return value;
+    };
+}
+
+/**
+ * Drops an invalid `cluster.minControllers` with a warning. For a control plane with `onDestroy: "reset"`, whose nodes do not receive
+ * the limit and cannot reject it: earlier releases deployed with any value.
+ */
+export function validMinimum(name: string, limit: pulumi.Input<number> | undefined): typeof limit {
+    return whenKnown(limit, (known) => {
+        const problems: string[] = [];
+        if (!isMissing(known)) controllerCount()(known, "", (_, reason) => problems.push(reason));
+        if (problems.length > 0)
+            void sdk.log.warn(`${name}: \`cluster.minControllers\` is ignored: it ${problems.join("; ")}`);
+        return problems.length === 0 ? known : undefined;
+    }) as typeof limit;
+}
+
+const OF_THE_ENTRY = { name: "`nodeName`, or the key", key: "the key in `hosts`" };
 
 /** Inputs that the component sets for its nodes, and what to use instead. Earlier releases ignored them silently. */
 const IGNORED: Readonly<Record<NodeKind, Readonly<Record<"component" | "host", Bag>>>> = {
     controller: {
         component: { host: "`hosts`", onLastController: "`onDestroy`" },
-        host: { cluster: "the component's `cluster`", onLastController: "`onDestroy`", name: "`nodeName`, or the key" },
+        host: { cluster: "the component's `cluster`", onLastController: "`onDestroy`", ...OF_THE_ENTRY },
     },
-    worker: { component: { host: "`hosts`" }, host: { name: "`nodeName`, or the key" } },
+    worker: { component: { host: "`hosts`" }, host: OF_THE_ENTRY },
 };
 
 function nodeFields(kind: NodeKind): Fields {
@@ -67,7 +88,6 @@ const OWN_FIELDS: Readonly<Record<NodeKind, Fields>> = {
     controller: {
         onDestroy: { shape: plain(oneOf("fail", "reset")) },
         bootstrap: { shape: passes },
-        cluster: { shape: clusterSettings },
         kubeconfigFailover: { shape: unlessPending(bool) },
         kubeconfigTlsServerName: { shape: passes },
     },
@@ -83,15 +103,16 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     const report: Report = (property, reason) => problems.push(`\`${property || "args"}\` ${reason}`);
     const ignore: Report = (property, instead) =>
         void sdk.log.warn(`${name}: \`${property}\` is ignored; use ${instead}`);
+    const given = isBag(args) ? args : {};
     const fields: Fields = {
         hosts: { shape: plain(hostsShape(kind, ignore)), required: "is required: a list of addresses, or a record" },
         machine: { shape: callback },
         strategy: { shape: plain(oneOf("replace-first", "in-place")) },
         ...nodeFields(kind),
         ...OWN_FIELDS[kind],
+        ...(kind === "controller" && { cluster: { shape: clusterSettings(given["onDestroy"] !== "reset") } }),
     };
     plain(object(fields, hints))(args, "", report);
-    const given = isBag(args) ? args : {};
     if (kind === "worker" && given["strategy"] === "in-place")
         plain(passes)(given["maxUnavailable"], "maxUnavailable", report);
     if (problems.length > 0)
@@ -100,7 +121,8 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
 }
 
 function hostsShape(kind: NodeKind, ignore: Report): Shape {
-    const settings = object({ ...nodeFields(kind), opts: { shape: plain(anObject) }, name: { shape: passes } }, hints);
+    const own = { opts: { shape: plain(anObject) }, name: { shape: passes }, key: { shape: passes } };
+    const settings = object({ ...nodeFields(kind), ...own }, hints);
     const entry = (key: string, value: unknown, at: string, report: Report): void => {
         if (typeof value === "string" || isPending(value)) return;
         // A lookup that found nothing must not turn the key into the address, unless the key is one.

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { InputError } from "../../../provider/basics/errors";
+import { bagOf } from "../../../provider/model/bag";
 import { MkeControlPlane, MkeWorkerPool } from "../../../sdk";
+import { sdk } from "../../../sdk/program-sdk";
 import { known, startMocks } from "../../world/support/mocks";
 
 const hosts = ["10.0.1.1"];
@@ -59,10 +62,7 @@ describe("the inputs of a component", () => {
 
     it("are rejected with a control plane's own mistakes", () => {
         rejects(() => plane({ onDestroy: "Reset" }), '`onDestroy` must be "fail" or "reset", got "Reset"');
-        rejects(
-            () => plane({ onDestroy: "reset", cluster: { minControllers: "3" } }),
-            "`cluster.minControllers` must be a number",
-        );
+        rejects(() => plane({ cluster: { minControllers: "3" } }), "`cluster.minControllers` must be a number");
         rejects(() => plane({ cluster: Promise.resolve(cluster) }), "`cluster` must be a plain value");
         rejects(() => plane({ maxUnavailable: 1 }), "`maxUnavailable` is not an input");
         rejects(() => plane({ hosts: [] }), '`hosts` of "c" is empty');
@@ -76,6 +76,26 @@ describe("the inputs of a component", () => {
             () => pool({ strategy: "in-place", maxUnavailable: pulumi.output(1) }),
             "`maxUnavailable` must be a plain value",
         );
+    });
+
+    it("only cause a warning if an earlier release deployed with them", async () => {
+        const registered = startMocks();
+        const warn = mock.method(sdk.log, "warn", () => Promise.resolve());
+        try {
+            const limits = [0, pulumi.output(0)].map((minControllers, at) =>
+                plane({ hosts: [`10.0.2.${at}`], onDestroy: "reset", cluster: { minControllers } }),
+            );
+            await Promise.all(
+                [...limits, pool({ hosts: { a: { key: "a", host: hosts[0] } } })].map(({ drift }) => known(drift)),
+            );
+            assert.deepEqual(
+                warn.mock.calls.map(({ arguments: [line] }) => String(line).split(" is ignored")[0]).sort(),
+                ["c: `cluster.minControllers`", "c: `cluster.minControllers`", 'w: `hosts["a"].key`'],
+            );
+        } finally {
+            warn.mock.restore();
+        }
+        assert.ok(registered.every(({ inputs }) => bagOf(inputs["intent"])["minControllers"] === undefined));
     });
 
     it("never show the value of a misplaced secret", () => {
