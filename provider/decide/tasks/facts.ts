@@ -59,6 +59,8 @@ export interface RunFacts {
     readonly clone: string | undefined;
     readonly tokens: ReadonlySet<string>;
     readonly departures: Departures;
+    /** A controller that the node lists has `allowStrandedWorkers`. */
+    readonly mayStrandWorkers: boolean;
     /** Names of the Nodes that are being upgraded. */
     readonly upgrading: readonly string[];
     /** Names of the workers that the engine deletes once their successors have joined. */

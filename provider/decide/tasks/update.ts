@@ -39,7 +39,8 @@ export type UpdatePlan = Plan &
 /** How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable. */
 export function decideRepair(facts: Facts): Repair | undefined {
     const { host, cluster, inputs, api, run } = facts;
-    const departing = inputs.role === "worker" ? departingControllers(cluster, inputs.owner, run.departures) : [];
+    const isRedirected = inputs.role === "worker" && !run.mayStrandWorkers;
+    const departing = isRedirected ? departingControllers(cluster, inputs.owner, run.departures) : [];
     const addresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
     return host && repairFor({ ...inputs, ...facts, apiAccess: api.apiAccess, host, departing: addresses });
 }

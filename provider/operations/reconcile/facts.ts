@@ -16,6 +16,7 @@ import type { Facts, Situation } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
 import { recordsIn } from "../../lock/records";
 import { shareAddress } from "../../model/addresses";
+import { type Bag, textOf } from "../../model/bag";
 import type { ClusterFacts } from "../../model/cluster";
 import { nodeIps } from "../../model/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -86,6 +87,7 @@ export function factsOf(
             clone: situation.host && run.inFlight.cloneOf(situation.host),
             tokens: run.tokens,
             departures: run.departures(clusterId),
+            mayStrandWorkers: allowsStranding(run.program.checkedInputs(), inputs),
             upgrading: run.rolloutOf(clusterId).inProgress(),
             replacedWorkers: run.program.replacements
                 .confirmed()
@@ -96,6 +98,11 @@ export function factsOf(
             removedFirst: node.removedFirst,
         },
     };
+}
+
+function allowsStranding(program: readonly Bag[], { cluster }: NodeInputs): boolean {
+    const hosts = program.filter((node) => node["allowStrandedWorkers"] === true).map(({ host }) => textOf(host));
+    return cluster.controllers.some(({ host }) => shareAddress([host], hosts));
 }
 
 async function situationOf(
