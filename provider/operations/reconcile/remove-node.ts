@@ -3,6 +3,7 @@ import { withLock } from "../../lock";
 import type { KnownNode } from "../../model/outputs";
 import { removeController, resetController } from "../../pipelines/remove-controller";
 import { removeWorker } from "../../pipelines/remove-worker";
+import { mayRemoveDead } from "../../run/permissions";
 import { requireResettable } from "../../stages/service/reset-scope";
 import { lockRequest, nodeLock } from "./locks";
 import { onHost, operationOf, type PoolRound } from "./operation";
@@ -26,7 +27,11 @@ export async function removeNode(round: PoolRound<RemovePlan>, options: RemovalO
     if (resets) await requireResettable(host);
     operation.progress.begun = true;
     const removal = { ...plan, host, recordAs };
-    if (operation.kind === "worker") return removeWorker(operation, removal);
+    if (operation.kind === "worker") {
+        // If the host vanishes meanwhile, the next round finds it unreachable and finishes the removal without it.
+        operation.progress.isResumable = recordAs === "remove" && mayRemoveDead(session.inputs);
+        return removeWorker(operation, removal);
+    }
 
     const { node, run, cluster, inputs } = session;
     // An `afterRemove` hook may rely on finishing before the next controller leaves.
