@@ -24,6 +24,8 @@ export interface TrackedNode {
     blockedBy?: readonly string[];
     /** The update may remove the Node and add it again. */
     mayRebuild?: boolean;
+    /** The controller restarts only after another one has joined. */
+    awaitsJoin?: boolean;
     /** The controller has joined etcd, and waits for its Node without the lock. */
     isStarting?: boolean;
     /** The helper through which a removed controller holds its own lock while its host is reset. */
@@ -59,9 +61,10 @@ export class InFlight {
     /**
      * Names of the operations that must finish before this one changes anything. A controller is removed or upgraded after the workers
      * and resets that may be using it, and removed after the unhealthy members that block it. The last controller waits for every removal.
-     * None of those waits for a controller in turn, so there is no deadlock.
+     * A restart that would stop etcd waits for the joins that avoid it. None of those waits for a controller in turn, so there is no deadlock.
      */
     ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
+        if (node.awaitsJoin === true) return this.mayJoinBeside(node).map(({ inputs }) => resourceName(inputs));
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
         const isAhead = (other: TrackedNode): boolean =>
@@ -162,6 +165,14 @@ export class InFlight {
         return this.controllers("add").filter(
             ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
         );
+    }
+
+    /** An update may turn out to be a rebuild. */
+    private mayJoinBeside({ inputs, state }: TrackedNode): TrackedNode[] {
+        const updates = this.controllers("update").filter(
+            (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,
+        );
+        return [...this.addedBeside(inputs), ...updates];
     }
 
     private running(action: Action): TrackedNode[] {

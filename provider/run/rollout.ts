@@ -22,6 +22,8 @@ export class Rollout {
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();
     private readonly queues = new Queues();
+    /** By group of workers: the node that tries a restart ahead of the others, or true once a restart has succeeded. */
+    private readonly trials = new Map<string, string | true>();
     private retirement: Promise<void> | undefined;
 
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
@@ -49,6 +51,24 @@ export class Rollout {
             await untilEnded(ahead, node.log);
             return this.inPhase(node, "upgrading", action);
         });
+    }
+
+    /** Returns at once for the first node of a group. The others wait until its restart has succeeded or it has called `endTrial`. */
+    async awaitTrial(group: string, { nodeName, log }: Pick<Participant, "nodeName" | "log">): Promise<void> {
+        const ahead = (): string[] => {
+            const first = this.trials.get(group) ?? nodeName;
+            this.trials.set(group, first);
+            return first === true || first === nodeName ? [] : [first];
+        };
+        await untilEnded(ahead, log);
+    }
+
+    /** Without a restart, the next node of the group goes first instead. */
+    endTrial(group: string, nodeName: string, result: "restarted" | "not restarted" | "failed"): void {
+        if (this.trials.get(group) !== nodeName) return;
+        if (result === "failed") this.stopAt(nodeName);
+        if (result === "not restarted") this.trials.delete(group);
+        else this.trials.set(group, true);
     }
 
     /** All workers wait for one removal of the replaced controllers. */

@@ -51,6 +51,8 @@ export interface Progress {
      * without keeping the resource in state.
      */
     hostChanged: boolean;
+    /** k0s was restarted, and the node has recovered. */
+    hasRestarted?: boolean;
     /** The k0s program on the host is one we put there; a removal takes it away again. */
     installedBinary: boolean;
     /** How this operation makes the machine a node, where it does; for state and the log. */

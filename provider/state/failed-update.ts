@@ -36,7 +36,7 @@ export function storingDrift(error: unknown, { id, given, outs, drift }: FailedU
 }
 
 /** Pulumi encrypts an output only if the new input at its path is secret. Whether an old value was secret is unknown here. */
-function withOldInputsSecret(outs: Bag, given: Bag): Bag {
+export function withOldInputsSecret(outs: Bag, given: Bag): Bag {
     const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
     return Object.fromEntries(
         Object.entries(outs).map(([name, value]) => [name, isInput(name) ? markChanged(value, given[name]) : value]),

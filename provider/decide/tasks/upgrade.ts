@@ -1,6 +1,7 @@
 import type { HostFacts } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { upgradeTarget } from "../../model/upgrade";
+import type { Blocked } from "../plans/pending-joins";
 import { planUpgrade, type Upgrade, type UpgradeSituation } from "../plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import { WOBBLE_MS } from "../state/cluster-health";
@@ -16,12 +17,6 @@ const RECOVERY_SECONDS = 10;
 export type NodeUpgrade = Upgrade & NodeUpdate;
 
 export type UpgradePlan = NodeUpgrade & Plan & { readonly host: HostFacts };
-
-/** The upgrade has to wait. This is decided again under the lock, while no other controller joins or leaves. */
-export interface Blocked extends Plan {
-    readonly kind: "blocked";
-    readonly what: string;
-}
 
 /** The upgrade if one is due and the node is fit for it, otherwise the ordinary update. */
 export function decideUpgrade(facts: Facts, edit?: Edit): UpgradePlan | UpdatePlan | Refusal {

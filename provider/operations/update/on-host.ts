@@ -1,5 +1,6 @@
 /** An update without an upgrade. */
 import { ConnectionError, reasonOf } from "../../basics/errors";
+import type { Blocked } from "../../decide/plans/pending-joins";
 import type { AddOnHost } from "../../decide/tasks/add";
 import { settingsBefore } from "../../decide/tasks/changes";
 import { withLogins } from "../../inputs/controllers";
@@ -7,15 +8,17 @@ import type { Origin } from "../../model/host";
 import type { GivenInputs, NodeInputs } from "../../model/inputs";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
+import { DEFERRED_UPDATE, withoutUnapplied } from "../../state/deferred-update";
 import { isStoredOnly } from "../../state/diff";
 import { FAILED_UPDATE, storingDrift } from "../../state/failed-update";
-import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
+import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf, withAddedDrift } from "../../state/outputs";
 import { type Joined, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
 import { foundHalfMade, foundIn, keyToKnow } from "../found";
 import { reconcile } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
+import { trackFirstRestart } from "./first-restart";
 import { editOf, type Repaired, type RepairPlan, repairTask } from "./repair";
 
 export interface UpdateRequest {
@@ -43,7 +46,7 @@ export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
         if (!changesOnlyStored(olds, news)) throw cause;
         logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
     };
-    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | undefined> => {
+    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | Blocked | undefined> => {
         const options = { failed, prefetch, given: settingsBefore(editOf(olds, node.inputs)) };
         if (isJoining)
             return (await reconcile<AddOnHost, Joined | undefined>(node, { ...joinTask(run, options), abandon }))
@@ -61,7 +64,7 @@ export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
         ).found;
     };
     const found = await run.inFlight
-        .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, converge))
+        .track(node, isJoining ? "add" : "update", () => trackFirstRestart(node, () => Prefetch.during(node, converge)))
         .catch(ifStillUnreachable(olds, abandon))
         .catch((error: unknown) => {
             // With any other status, the state already calls for another update.
@@ -69,7 +72,16 @@ export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
             throw isNew ? storingDrift(error, { id, given, outs: olds, drift: FAILED_UPDATE }) : error;
         });
     if (found === undefined) return storeInputs(request);
+    if ("what" in found) return defer(request, found);
     return { outs: outputsOf(given, { ...found, origin: found.origin ?? olds.origin }), made: found.origin };
+}
+
+/** Succeeds, because Pulumi would not start the join that the update waits for after a failure. */
+function defer(request: UpdateRequest, { what }: Blocked): Updated {
+    const { olds, given } = request;
+    logOf(withLogins(given)).line(`warning: update deferred: ${what}; run \`pulumi up\` again afterwards`, "quiet");
+    const { outs } = storeInputs({ ...request, given: withoutUnapplied(given, olds) });
+    return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
 
 /** Stores the inputs without contacting the host or the cluster. */

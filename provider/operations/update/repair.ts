@@ -1,10 +1,12 @@
 /** The task that repairs or rebuilds a node, and applies what the program has changed. */
 import { RefusedError } from "../../basics/errors";
+import { awaitsJoin, type Blocked, blockForPendingJoins } from "../../decide/plans/pending-joins";
+import type { Refusal } from "../../decide/plans/refusal";
 import type { Repair } from "../../decide/plans/repair-plan";
 import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { livenessOf } from "../../decide/state/dead";
 import { isOtherMachine } from "../../decide/state/identity";
-import type { Edit } from "../../decide/tasks/changes";
+import { type Edit, expectsRestart } from "../../decide/tasks/changes";
 import { type Facts, type Plan, withoutDead } from "../../decide/tasks/facts";
 import { UNREACHABLE, withDrift } from "../../decide/tasks/refresh";
 import {
@@ -30,43 +32,37 @@ import { hostOperationOf, operationOf, type PoolRound, whileAway } from "../reco
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { isConnectionLost } from "../reconcile/retry-policy";
-import type { Node } from "../reconcile/session";
+import type { StoredNode } from "../reconcile/session";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
+import { awaitFirstRestart } from "./first-restart";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_SIDE = ["cluster", "lifecycle"];
 
-export type RepairPlan = UpdatePlan | (Plan & { readonly kind: "store" });
+export type RepairPlan = UpdatePlan | Blocked | (Plan & { readonly kind: "store" });
 
 /** `renamed`: the state of a worker that a rebuild has removed, and that must join under another name and lock. */
-export type Repaired = FoundOutputs | { readonly renamed: KnownNode };
+export type Repaired = FoundOutputs | { readonly renamed: KnownNode } | Blocked;
 
-export function repairTask(
-    node: Node & { readonly state: NodeOutputs },
-    options: JoinOptions,
-): Task<RepairPlan, Repaired> {
+export function repairTask(node: StoredNode, options: JoinOptions): Task<RepairPlan, Repaired> {
     const { run, state: olds } = node;
     return {
         action: "update",
-        plan: (facts) => {
-            const edit = editOf(olds, facts.inputs);
-            if (mayStoreWhileDown(facts, edit)) return { kind: "store", lookAgain: false };
-            if (facts.inputs.role === "worker" || facts.host === undefined) return decideUpdate(facts, edit);
-            return withoutDead(
-                facts,
-                successionOf(run, facts),
-                (assumed) => decideUpdate(assumed, edit),
-                needsAllVoters,
-            );
+        plan: (facts) => planRepair(node, facts),
+        onPlanned: (_, plan) => {
+            node.mayRebuild = plan.kind === "rebuild" || plan.kind === "refuse";
+            node.awaitsJoin = awaitsJoin(plan);
         },
-        onPlanned: (_, { kind }) => void (node.mayRebuild = kind === "rebuild" || kind === "refuse"),
         // The join of a renamed worker locks its new name before the machine.
         locksMachine: (facts) => nameAfterRebuild(facts) === facts.nodeName,
         prepare: async (round) => {
             if (round.plan.kind === "rebuild") await prepareUpgradeByJoin(round);
+            if (round.plan.kind === "repair" && restartsHealthyNode(round.facts, round.plan))
+                await awaitFirstRestart(node);
         },
         apply: async ({ plan, ...round }) => {
+            if (plan.kind === "blocked") return plan;
             if (plan.kind === "finish") return addUnder(options, { ...round, plan });
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
             if (plan.kind === "repair") return repair({ ...round, plan });
@@ -76,6 +72,24 @@ export function repairTask(
             return { ...withDrift(foundIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };
         },
     };
+}
+
+function planRepair({ run, state }: StoredNode, facts: Facts): RepairPlan | Refusal {
+    const edit = editOf(state, facts.inputs);
+    if (mayStoreWhileDown(facts, edit)) return { kind: "store", lookAgain: false };
+    if (facts.inputs.role === "worker" || facts.host === undefined) return decideUpdate(facts, edit);
+    const plan = withoutDead(facts, successionOf(run, facts), (assumed) => decideUpdate(assumed, edit), needsAllVoters);
+    const isOptional = plan.kind === "repair" && restartsHealthyNode(facts, plan);
+    return isOptional ? (blockForPendingJoins(facts, plan) ?? plan) : plan;
+}
+
+function restartsHealthyNode({ inputs }: Facts, plan: NodeUpdate & { readonly host: HostFacts }): boolean {
+    const { repair, rollback, host, changes } = plan;
+    return needsNoRepair(repair) && rollback === undefined && expectsRestart(inputs, host, changes);
+}
+
+function needsNoRepair({ action, isPreventive }: Repair): boolean {
+    return isPreventive === true || action === "nothing" || action === "adopt";
 }
 
 export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
@@ -157,11 +171,11 @@ export function withAbandonedUpgrade(operation: HostOperation, inputs: NodeInput
 async function inRollout<T>(
     rollout: Rollout,
     { nodeName, target, progress }: HostOperation,
-    { action, isPreventive }: Repair,
+    repair: Repair,
     restart: () => Promise<T>,
 ): Promise<T> {
     const { failedAt = nodeName } = rollout;
-    if (failedAt !== nodeName && (isPreventive === true || action === "nothing" || action === "adopt")) {
+    if (failedAt !== nodeName && needsNoRepair(repair)) {
         throw new RefusedError({
             stage: "restarting k0s",
             host: target.address,
@@ -170,9 +184,11 @@ async function inRollout<T>(
         });
     }
     try {
-        return await restart();
+        const result = await restart();
+        progress.hasRestarted = true;
+        return result;
     } catch (error) {
-        const hasRestarted = isPreventive === true || progress.marked?.record?.kind === "reinstall";
+        const hasRestarted = repair.isPreventive === true || progress.marked?.record?.kind === "reinstall";
         if (hasRestarted && !isConnectionLost(error)) rollout.stopAt(nodeName);
         throw error;
     }

@@ -9,6 +9,7 @@ import type { GivenInputs, NodeInputs } from "../../model/inputs";
 import { otherClusterError } from "../../model/refusals";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Run } from "../../run/run";
+import { withUnappliedSecret } from "../../state/deferred-update";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { briefSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
@@ -23,7 +24,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
     const apply = upgrades ? updateWithUpgrade : onlyStores(olds, inputs) ? storeInputs : updateOnHost;
     const updated = await apply({ run, id, olds, given });
-    return { ...updated, outs: reportVersion(updated.outs) };
+    return { ...updated, outs: withUnappliedSecret(reportVersion(updated.outs), given) };
 }
 
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {

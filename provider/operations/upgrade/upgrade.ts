@@ -1,9 +1,10 @@
 /** The two halves of one node's upgrade: the preparation, and the restart under its lock. */
+import { awaitsJoin, type Blocked, blockForPendingJoins } from "../../decide/plans/pending-joins";
 import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
 import type { Refusal } from "../../decide/plans/refusal";
 import { mostAway } from "../../decide/state/pool";
 import { type Facts, withoutDead } from "../../decide/tasks/facts";
-import { type Blocked, decideTurn, decideUpgrade, departingNodes, type UpgradePlan } from "../../decide/tasks/upgrade";
+import { decideTurn, decideUpgrade, departingNodes, type UpgradePlan } from "../../decide/tasks/upgrade";
 import { NO_LOCK } from "../../lock/no-lock";
 import type { NodeInputs } from "../../model/inputs";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../../pipelines/prepare-upgrade";
@@ -68,20 +69,12 @@ async function otherHosts(session: Session, operation: HostOperation): Promise<O
 
 /** Upgrades a prepared node under its lock, unless something blocks it. */
 export async function upgrade(node: StoredNode): Promise<UpgradeOutcome> {
-    const { inputs, run, state } = node;
+    const { inputs, run } = node;
     const failures: unknown[] = [];
-    const decide = (facts: Facts): UpgradePlan | Blocked | Refusal => decideTurn(facts, editOf(state, facts.inputs));
     const outcome = await reconcile<UpgradePlan | Blocked, UpgradeOutcome>(node, {
         action: "upgrade",
-        plan: (facts) =>
-            inputs.role === "worker"
-                ? decide(facts)
-                : withoutDead<UpgradePlan | Blocked>(
-                      facts,
-                      successionOf(run, facts),
-                      decide,
-                      ({ kind }) => kind === "upgrade",
-                  ),
+        plan: (facts) => planTurn(node, facts),
+        onPlanned: (_, plan) => void (node.awaitsJoin = awaitsJoin(plan)),
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "blocked") return { deferred: plan.what };
             const operation = upgradeOperation({ ...round, plan });
@@ -100,6 +93,14 @@ export async function upgrade(node: StoredNode): Promise<UpgradeOutcome> {
     // A retry that cannot resume must not report that nothing was changed, or that the node merely waits.
     if ("deferred" in outcome && failures.length > 0) throw failures.at(-1);
     return outcome;
+}
+
+function planTurn({ run, state }: StoredNode, current: Facts): UpgradePlan | Blocked | Refusal {
+    const decide = (facts: Facts): UpgradePlan | Blocked | Refusal => decideTurn(facts, editOf(state, facts.inputs));
+    if (current.inputs.role === "worker") return decide(current);
+    const succession = successionOf(run, current);
+    const plan = withoutDead<UpgradePlan | Blocked>(current, succession, decide, ({ kind }) => kind === "upgrade");
+    return plan.kind === "upgrade" && plan.restart ? (blockForPendingJoins(current, plan) ?? plan) : plan;
 }
 
 /** An upgrade never continues after a failed drain, and always limits how many workers are unavailable. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { serverOf } from "../../world/soak/people";
 import { adopt, BALANCED, type Edit, installed, nodeNames, outputOf, programOf, RESET } from "./edits";
@@ -43,6 +44,18 @@ describeEngine("combined edits in one run @long", (start) => {
         await converge(scene, edit);
         assert.equal(serverOf(scene.sim.find("w1")), scene.sim.find("c2").address);
         assert.deepEqual(nodeNames(scene), ["c2", "w1"]);
+    });
+
+    it("defers a setting until a dead controller is replaced, and keeps the old value secret meanwhile", async () => {
+        const scene = await start(["c2", "c3", "c4"], BALANCED);
+        const plane = (flag: string) => ({ ...PERMITTED, installFlags: [secret(`--kubelet-extra-args=--v=${flag}`)] });
+        await adopt(scene, { controllers: ABC, plane: plane("31337") });
+        await powerOff(scene, "c3");
+        const edit = { controllers: { ...ABC, c: "c4" }, plane: plane("2") };
+        assert.match(await outputOf(scene, () => scene.engine.up(programOf(scene, edit))), /update deferred/);
+        assert.doesNotMatch(await scene.engine.stateFiles(), /--v=31337/);
+        await converge(scene, edit);
+        assert.match(String(scene.sim.find("c1").units.installed?.args), /--v=2/);
     });
 
     it("renames a control plane with an alias and drops a controller", async () => {

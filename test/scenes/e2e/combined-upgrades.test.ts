@@ -54,23 +54,19 @@ describeEngine("a patch upgrade with other edits in one run @long", (start) => {
         await converge(scene, NEXT_PATCH, { controllers: { a: "c1", b: "c2", d: "c4" }, workers: ["w1"] });
         assert.deepEqual(restarted(scene), ["c1", "c2", "w1"]);
     });
-});
 
-describeEngine(
-    "a patch upgrade that leaves two controllers for a while @long",
-    (start) => {
-        it("replaces a dead controller and a dead worker, and drops another dead worker, within maxUnavailable", async () => {
-            const scene = await start(["c2", "c3", "c4", "w1", "w2", "w3", "w4"], BALANCED);
-            const settings = { plane: PERMITTED, pool: { ...PERMITTED, maxUnavailable: 1 } };
-            await adopt(scene, { controllers: ABC, workers: { a: "w1", b: "w2", c: "w3" }, ...settings });
-            await powerOff(scene, "c3", "w2", "w3");
-            const controllers = { ...ABC, c: "c4" };
-            await converge(scene, NEXT_PATCH, { controllers, workers: { a: "w1", b: "w4" }, ...settings });
-        });
-    },
-    // The successor waits for the first controller, which therefore restarts as one of two voters.
-    /no quorum at/,
-);
+    it("replaces a dead controller before any restart, and a dead worker within maxUnavailable", async () => {
+        const scene = await start(["c2", "c3", "c4", "w1", "w2", "w3", "w4"], BALANCED);
+        const settings = { plane: PERMITTED, pool: { ...PERMITTED, maxUnavailable: 1 } };
+        await adopt(scene, { controllers: ABC, workers: { a: "w1", b: "w2", c: "w3" }, ...settings });
+        await powerOff(scene, "c3", "w2", "w3");
+        const edit = { controllers: { ...ABC, c: "c4" }, workers: { a: "w1", b: "w4" }, ...settings };
+        // The successor waits for the first controller, which therefore defers its upgrade.
+        await scene.engine.up(programOf(scene, at(scene, NEXT_PATCH, edit)));
+        assert.deepEqual([scene.sim.memberNames(), restarted(scene)], [["c1", "c2", "c4"], ["c2"]]);
+        await converge(scene, NEXT_PATCH, edit);
+    });
+});
 
 describeEngine(
     "a minor upgrade with other edits in one run @long",

@@ -74,12 +74,19 @@ async function play(
     if (cluster.running.some(isWiped) || dice.chance(0.3)) await stack.refresh();
     for (const edit of edits) if (edit.isAfterRefresh === true) edit.apply(editing);
     await up();
+    // Pulumi starts a join only after the first controller, which must not restart as one of two voters (safety.md 8).
+    if (edits.some(({ costsVoter }) => costsVoter) && hasDeferred(stack)) await up();
     await sleep(SETTLE);
 
     if (violations.length === 0) violations.push(...unfinished(cluster, editing, edits));
     if (violations.length === 0 && (await up()) > 0) violations.push("a second up still had work to do");
     const struck = [`${edits.length} edits ${violations.length === 0 ? "converge in one run" : `fail: ${title}`}`];
     return { violations, trace, struck, held: [], acts: 0 };
+}
+
+function hasDeferred({ state }: Stack): boolean {
+    const isDeferred = (drift: unknown): boolean => /^upgrade pending|was deferred$/.test(String(drift));
+    return [...state.values()].some(({ outs }) => outs["role"] !== "worker" && isDeferred(outs["drift"]));
 }
 
 function editingOf(

@@ -173,7 +173,7 @@ export class Stack {
         }
         return this.step(command, { node, what: "update", before: kept, goal }, async () => {
             const { outs } = await provider.update(kept.id, kept.outs, goal.inputs);
-            return { ...goal, id: kept.id, outs };
+            return { ...goal, id: kept.id, outs: withoutSecretMarks(outs) };
         });
     }
 

@@ -1,0 +1,53 @@
+import { shortList } from "../../basics/text";
+import { shareAddress } from "../../model/addresses";
+import { partsOf } from "../../model/owner";
+import type { DeclaredNode } from "../../model/manifest";
+import { tracesOf } from "../state/dead";
+import { recordedControllers } from "../state/recorded-nodes";
+import type { Facts, Plan } from "../tasks/facts";
+import { withoutNodes } from "./predecessors";
+
+/** The change has to wait. This is decided again under the lock, while no other controller joins or leaves. */
+export interface Blocked extends Plan {
+    readonly kind: "blocked";
+    readonly what: string;
+    /** A controller's join would lift it. */
+    readonly awaitsJoin?: true;
+}
+
+/**
+ * Holds back the restart of one of two voters if the program declares a third: the restart would stop etcd, and a failed start would
+ * leave no API through which to repair it (safety.md 8). `plan`: the plan that restarts the controller.
+ */
+export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): Blocked | undefined {
+    const cluster = withoutNodes(facts.cluster, removeFirst);
+    const isVoting = tracesOf(facts.state, cluster).member?.health === "healthy";
+    const declared = declaredControllers(facts);
+    if (facts.inputs.role === "worker" || !isVoting || cluster.members.length !== 2 || declared.length <= 2)
+        return undefined;
+    const members = recordedControllers(cluster, []).filter((node) => tracesOf(node, cluster).member !== undefined);
+    const addresses = [...cluster.members.flatMap(({ peerHosts }) => peerHosts), ...members.map(({ host }) => host)];
+    const hasJoined = ({ owner, host }: DeclaredNode): boolean =>
+        host === undefined ? members.some((member) => member.owner === owner) : shareAddress([host], addresses);
+    const pending = declared.filter((node) => !hasJoined(node)).map(({ owner, host }) => host ?? partsOf(owner).name);
+    if (pending.length === 0) return undefined;
+    const what = `restarting one of two voters would stop etcd, so ${shortList(pending)} must join first`;
+    return { kind: "blocked", what, awaitsJoin: true, lookAgain: false };
+}
+
+/** The controllers of the program that belong to this node's cluster, or are meant to. */
+function declaredControllers({ inputs, cluster, run }: Facts): DeclaredNode[] {
+    const controllers = run.departures.declared.filter(({ kind }) => kind === "controller");
+    const { component } = controllers.find(({ owner }) => owner === inputs.owner) ?? {};
+    const listed = inputs.cluster.controllers.map(({ host }) => host);
+    return controllers.filter(
+        (node) =>
+            node.clusterId === cluster.helper.clusterId ||
+            (typeof component === "string" && node.component === component) ||
+            (node.host !== undefined && shareAddress([node.host], listed)),
+    );
+}
+
+export function awaitsJoin(plan: Plan): boolean {
+    return "awaitsJoin" in plan;
+}

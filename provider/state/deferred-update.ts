@@ -1,0 +1,25 @@
+import { NODE_FIELDS } from "../inputs/schema";
+import type { Bag } from "../model/bag";
+import type { GivenInputs } from "../model/inputs";
+import { withOldInputsSecret } from "./failed-update";
+import { inputsOf, type NodeOutputs } from "./outputs";
+
+export const DEFERRED_UPDATE = "an update of this node was deferred";
+
+/** These describe how to reach the node, and not what it runs with. */
+const ACCESS = ["connection", "cluster", "owner"];
+
+/** The inputs to store for a deferred update. Those that it has not applied stay as they were, so the next update sees the same difference. */
+export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenInputs {
+    const previous: Bag = { ...inputsOf(olds) };
+    const unapplied = Object.entries(NODE_FIELDS.controller)
+        .filter(([name, { effect }]) => effect === "update" && !ACCESS.includes(name))
+        .map(([name]) => [name, previous[name]] as const);
+    return { ...given, ...Object.fromEntries(unapplied) };
+}
+
+/** Call last: the result is in Pulumi's wire format. */
+export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
+    if (!outs.drift.includes(DEFERRED_UPDATE)) return outs;
+    return withOldInputsSecret({ ...outs }, { ...given }) as unknown as NodeOutputs;
+}

@@ -1,0 +1,4 @@
+import type { RolloutCase } from "./fleet";
+import { RISK_CASES } from "./risk-cases";
+
+export const ROLLOUT_CASES: readonly RolloutCase[] = [...RISK_CASES];

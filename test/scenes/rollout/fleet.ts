@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import type { Bag } from "../../../provider/model/bag";
+import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
+import { register } from "../../world/soak/sdk-program";
+import { type Outcome, Stack, type UpOptions } from "../../world/soak/stack";
+import { isRestart } from "../../world/support/upgrade";
+
+const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2", "w3"];
+const BALANCED = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
+const SETTLE_SECONDS = 150;
+
+/** A control plane `cp` and a pool `pool`. Hosts are names in the simulation; each one's key is its position. */
+export interface FleetProgram {
+    readonly controllers: readonly string[];
+    readonly workers?: readonly string[];
+    readonly all?: Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
+    readonly plane?: Partial<MkeControlPlaneArgs>;
+    readonly pool?: Partial<MkeWorkerPoolArgs>;
+}
+
+export interface RolloutCase {
+    readonly title: string;
+    /** Its hosts already form a cluster, which the stack adopts before `play`. */
+    readonly start: FleetProgram;
+    /** Workers use the first controller directly, instead of a node-local load balancer. */
+    readonly isUnbalanced?: true;
+    readonly play: (fleet: Fleet) => Promise<void>;
+}
+
+/** A simulated cluster and the stack that manages it. Requires `hurryTime`. */
+export class Fleet {
+    private constructor(
+        readonly sim: Simulation,
+        readonly stack: Stack,
+        private readonly start: FleetProgram,
+    ) {}
+
+    static async use(seed: number, { start, isUnbalanced, play }: RolloutCase): Promise<void> {
+        const sim = await startSimulation({ speed: 1, wobble: false, seed });
+        try {
+            const config = isUnbalanced ? {} : BALANCED;
+            MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed}.${11 + at}` }));
+            sim.bootstrapController("c1", config);
+            for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
+            for (const name of start.workers ?? []) sim.addSettled(name, "worker");
+            const fleet = new Fleet(sim, new Stack("stack", await sim.anotherBastion(), []), start);
+            await fleet.up();
+            await play(fleet);
+        } finally {
+            sim.onEvent(undefined);
+            await sim.close();
+        }
+    }
+
+    /** `pulumi up`, with these changes to the case's first program. */
+    async run(changes: Partial<FleetProgram> = {}, options: UpOptions = {}): Promise<readonly Outcome[]> {
+        const { sim, stack, start } = this;
+        const { controllers, workers = [], plane, pool } = { ...start, ...changes };
+        const hostsOf = (names: readonly string[]): Record<string, string> =>
+            Object.fromEntries(names.map((name, at) => [`n${at + 1}`, sim.find(name).address]));
+        const { program, dependencies } = await register(stack.name, () => {
+            const connection = { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } };
+            const shared = { connection, ...start.all, ...changes.all };
+            const { nodes, cluster } = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(controllers), ...plane });
+            const workerPool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: hostsOf(workers), ...pool });
+            return [...Object.values(nodes), ...Object.values(workerPool.nodes)];
+        });
+        return stack.up(program, { ...options, dependencies });
+    }
+
+    /** Returns the errors, or "". */
+    async tryUp(changes?: Partial<FleetProgram>, options?: UpOptions): Promise<string> {
+        return (await this.run(changes, options)).flatMap(({ error }) => error?.message ?? []).join("\n");
+    }
+
+    async up(changes?: Partial<FleetProgram>, options?: UpOptions): Promise<void> {
+        assert.equal(await this.tryUp(changes, options), "");
+    }
+
+    /** One `up` succeeds, and leaves nothing for the next. */
+    async converge(changes?: Partial<FleetProgram>): Promise<void> {
+        await this.up(changes);
+        assert.deepEqual(await this.run(changes), []);
+    }
+
+    /** Runs the action at the first event that matches. */
+    once(matches: (event: SimEvent) => boolean, action: (event: SimEvent) => void): void {
+        this.sim.onEvent((event) => {
+            if (!matches(event)) return;
+            this.sim.onEvent(undefined);
+            action(event);
+        });
+    }
+
+    /** Lets the cluster notice a fault or a repair. */
+    wait(): Promise<void> {
+        return sleep(SETTLE_SECONDS * 1000);
+    }
+
+    outputsOf(resource: string): Bag {
+        return this.stack.state.get(resource)?.outs ?? assert.fail(`${resource} is not in the state`);
+    }
+
+    /** The hosts on which k0s was restarted, in order. */
+    get restarted(): string[] {
+        return this.sim.events.filter(isRestart).map(({ host = "" }) => host);
+    }
+}
