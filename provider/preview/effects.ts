@@ -30,6 +30,16 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
 }
 
+export const RESTART_OF_TWO =
+    "with two controllers, etcd has no quorum while this one restarts: the API is down meanwhile, and stays down if k0s fails to " +
+    "start. To avoid that, add a third controller first.";
+
+/** True if the program's changes may restart k0s. A repair does not count. */
+export function restartsK0s(old: NodeOutputs, news: Bag, changed: readonly string[]): boolean {
+    const hasSettings = changed.some((input) => RESTARTING.includes(input));
+    return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined;
+}
+
 /** In a preview, a pool's `cluster` is unknown while its control plane changes. */
 function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
     const { apiServer = "" } = old;

@@ -10,7 +10,7 @@ import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
 import { type NodeOutputs, resourceName } from "../state/outputs";
-import { effectOfReplacement, effectOfUpdate, ignoredVersion } from "./effects";
+import { effectOfReplacement, effectOfUpdate, ignoredVersion, RESTART_OF_TWO, restartsK0s } from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseMove } from "./refusals";
 import { listedIn, ListReview } from "./review-lists";
@@ -100,6 +100,8 @@ class Review {
         if (refusal !== undefined) throw refusal;
         const ignored = ignoredVersion(old, news);
         if (ignored !== undefined) logOf(news).line(`warning: ${ignored}`, "quiet");
+        if (restartsK0s(old, news, changed) && this.votersAround(old, news, []) === 2)
+            logOf(news).line(`warning: ${RESTART_OF_TWO}`, "quiet");
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(bagOf(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStoredOnly(changed))
@@ -142,9 +144,8 @@ class Review {
     }
 
     /** All controllers that the state lists, and those of the program that may belong to the same cluster. */
-    private votersAround(old: NodeOutputs, news: Bag): number | undefined {
+    private votersAround(old: NodeOutputs, news: Bag, stored = listedIn({ ...old })): number | undefined {
         if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
-        const stored = listedIn({ ...old });
         const prefix = this.run.program.componentOf(namedBy(news))?.prefix;
         const groups = this.run.program.groups().filter(({ kind }) => kind === "controller");
         const own = groups.find((group) => group.prefix === prefix);

@@ -89,6 +89,14 @@ describe("the offline preview", () => {
         assert.match(await preview(state, program({}, { hosts: [] })), /w: warning: the pool has no hosts/);
     });
 
+    it("warns before a restart if only two controllers remain", async () => {
+        const [two, setting] = [{ hosts: C.slice(0, 2) }, { installFlags: ["--debug"] }];
+        const warning = /warning: with two controllers, etcd has no quorum/;
+        assert.match(await edit(program(), program({ ...two, ...setting })), warning);
+        assert.doesNotMatch(await edit(program(), program(two)), warning);
+        assert.doesNotMatch(await edit(program(), program(setting)), warning);
+    });
+
     for (const [pool, effect] of [
         [{ timeouts: { lock: 5 } }, "only stored; the node is not changed"],
         [{ labels: { zone: "a" } }, "the Node is patched; k0s keeps running"],
