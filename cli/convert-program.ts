@@ -12,8 +12,16 @@ import type { Bag } from "../provider/model/bag";
 import { type Code, code, comment } from "./code";
 import { Expressions } from "./convert-values";
 
+/** How hosts without a name in the file are named: by their address, as `hostsFromFile` does, or as c1, c2, w1 and so on. */
+export type Naming = "address" | "position";
+
 /** A TypeScript program that adopts the nodes of a file in `directory`. Warnings become comments. */
-export function programFor(file: HostsFile, directory: string, overrides: Overrides = {}): string {
+export function programFor(
+    file: HostsFile,
+    directory: string,
+    overrides: Overrides = {},
+    naming: Naming = "position",
+): string {
     const expressions = new Expressions(file.variables, directory);
     const listed = withLocalFiles(file.listed, () => expressions);
     const { hosts } = listed;
@@ -25,7 +33,8 @@ export function programFor(file: HostsFile, directory: string, overrides: Overri
     const warnings = warningsByHost(file);
     const commentsOn = (entry: string): Code[] =>
         [...new Set(warnings.get(entry)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
-    const names = namesOf(hosts);
+    const names =
+        naming === "address" ? hosts.map(({ name, inputs }) => name ?? inputs["host"]) : namesByPosition(hosts);
 
     const resources = hosts.flatMap(
         ({ at, kind, inputs: { host, connection, adopt, cluster: _, ...others } }, index) => {
@@ -69,7 +78,7 @@ function warningsByHost({ listed, warnings }: HostsFile): Map<string, Diagnostic
 }
 
 /** Unnamed hosts become c1, c2, w1 and so on, skipping names that the file uses. */
-function namesOf(hosts: readonly ListedHost[]): string[] {
+function namesByPosition(hosts: readonly ListedHost[]): string[] {
     const taken = new Set(hosts.map(({ name }) => name));
     const counts = { controller: 0, worker: 0 };
     return hosts.map(({ kind, name }) => {

@@ -16,14 +16,19 @@ export const convert: Command = (program, { stdout }, does) =>
                     demandOption: true,
                     describe: "hosts.yaml, k0sctl.yaml or mke4.yaml",
                 })
-                .options(OVERRIDE_OPTIONS),
-        ({ file, ...flags }) => {
+                .options(OVERRIDE_OPTIONS)
+                .option("names", {
+                    choices: ["address", "position"] as const,
+                    default: "position" as const,
+                    describe: "Name resources by address, which survives edits of the file, or by position (c1, w1)",
+                }),
+        ({ file, names, ...flags }) => {
             const print = async (): Promise<typeof EXIT.fine> => {
                 const overrides = overridesOf(flags, (path) =>
                     isAbsolute(path) ? path : portablePath(dirname(file), path),
                 );
                 const directory = portablePath(".", dirname(file));
-                stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides));
+                stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides, names));
                 return EXIT.fine;
             };
             return does(print());

@@ -37,6 +37,8 @@ export interface DescribedNode {
 export interface LocalFiles {
     /** Returns a private key, or undefined if keys are not needed. Throws if the file is unreadable. */
     readonly readKey: (path: string) => string | undefined;
+    /** Undefined if the file cannot be read. */
+    readonly isPublicKey?: (path: string) => boolean | undefined;
     readonly pathOf: (path: string) => string;
     readonly findFiles?: (base: string, pattern: string) => readonly FoundFile[] | undefined;
 }

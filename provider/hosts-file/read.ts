@@ -1,4 +1,4 @@
-import { closeSync, openSync, readFileSync, readSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { findFiles } from "../adapters/local/find-files";
@@ -6,6 +6,9 @@ import { LocalFileError, messageOf } from "../basics/errors";
 import { type HostsFile, MAX_BYTES, readHostsFile, type ReadOptions } from ".";
 
 export { formatWarnings } from ".";
+
+/** The start of a line in the format of authorized_keys. */
+const PUBLIC_KEY = /^\s*(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA/;
 
 /** Reads a hosts file and, unless `deferred` is set, its private keys. Paths in it are relative to its directory, or start with `~/`. */
 export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
@@ -17,8 +20,18 @@ export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
         name: basename(path),
         pathOf,
         readKey: memoized((key: string) => (options.deferred === true ? undefined : readFileSync(pathOf(key), "utf8"))),
+        isPublicKey: memoized((key: string) => isPublicKey(pathOf(key))),
         findFiles: memoized((base: string, pattern: string) => findFiles(pathOf(base), pattern)),
     });
+}
+
+/** Reads only regular files: a pipe could not be read again for its key. */
+function isPublicKey(path: string): boolean | undefined {
+    try {
+        return statSync(path).isFile() ? PUBLIC_KEY.test(readUpTo(path, 256).toString()) : undefined;
+    } catch {
+        return undefined;
+    }
 }
 
 /** Also works for a pipe, whose size is not known in advance. */

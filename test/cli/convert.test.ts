@@ -168,3 +168,46 @@ describe("the program that convert prints", function () {
         ]);
     });
 });
+
+describe("converting a file", () => {
+    const folder = new HostsFolder();
+    after(() => folder.remove());
+
+    async function converted(entries: readonly string[], ...flags: string[]): Promise<string> {
+        writeFileSync(folder.file("k0sctl.yaml"), k0sctl(...entries));
+        const { code, stdout, stderr } = await pulumiMke(["convert", folder.file("k0sctl.yaml"), ...flags]);
+        assert.equal(code, 0, stderr);
+        return stdout;
+    }
+
+    it("with --names address keeps the other names when a host is deleted", async () => {
+        const [c1, w1, w2, named] = [
+            "role: controller, ssh: { address: 192.0.2.1 }",
+            "role: worker, ssh: { address: 192.0.2.2 }",
+            "role: worker, ssh: { address: 192.0.2.3 }",
+            "role: worker, hostname: gpu, ssh: { address: 192.0.2.4 }",
+        ] as const;
+        const namesIn = (program: string): unknown[] =>
+            [...program.matchAll(/Node\("([^"]+)"/g)].map(([, name]) => name);
+        assert.deepEqual(namesIn(await converted([c1, w2, named], "--names", "address")), [
+            "192.0.2.1",
+            "192.0.2.3",
+            "gpu",
+        ]);
+        assert.deepEqual(namesIn(await converted([c1, w1, w2, named])), ["c1", "w1", "w2", "gpu"]);
+    });
+
+    it("uses the SSH agent if keyPath is a public key, judging by the content if the file exists", async () => {
+        writeFileSync(folder.file("public"), "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 user@host\n");
+        writeFileSync(folder.file("private.pub"), KEY);
+        const withKey = (path: string, ...flags: string[]): Promise<string> =>
+            converted([`role: controller, ssh: { address: 192.0.2.1, keyPath: ${path} }`], ...flags);
+        for (const path of ["public", "missing.pub"]) {
+            const program = await withKey(path);
+            assert.match(program, /keyPath is a public key, so the SSH agent is used/);
+            assert.doesNotMatch(program, /privateKey/);
+        }
+        assert.match(await withKey("private.pub"), /privateKey: readFileSync/);
+        assert.match(await withKey("public", "--open-ssh"), /identityFile/);
+    });
+});

@@ -1,5 +1,6 @@
 import { defined } from "../../basics/defined";
 import type { Bag } from "../../model/bag";
+import type { LocalFiles } from "../listed";
 import type { Field } from "./field";
 
 interface Target {
@@ -12,10 +13,11 @@ export interface ConnectionOptions {
     readonly allowsFlat: boolean;
     /** Whether the caller enabled the OpenSSH configuration for all hosts. */
     readonly usesOpenSsh: boolean;
+    readonly local: LocalFiles;
 }
 
 /** The inputs `host` and `connection` of a host entry. */
-export function readConnection(entry: Field, { allowsFlat, usesOpenSsh }: ConnectionOptions): Target | undefined {
+export function readConnection(entry: Field, options: ConnectionOptions): Target | undefined {
     const [ssh, openSsh, localhost] = [entry.child("ssh"), entry.child("openSSH"), entry.child("localhost")];
     const winRm = [entry.child("winRM"), entry.child("winrm")].find(({ isSet }) => isSet);
     if (winRm !== undefined) winRm.error("Windows hosts (winRM) are not supported");
@@ -24,25 +26,36 @@ export function readConnection(entry: Field, { allowsFlat, usesOpenSsh }: Connec
     } else if (ssh.isSet && openSsh.isSet) openSsh.error("openSSH cannot be combined with ssh");
     else if (openSsh.isSet) return readOpenSsh(openSsh);
     else if (ssh.isSet) {
-        const target = readSsh(ssh, usesOpenSsh);
+        const target = readSsh(ssh, options);
         ssh.rejectRemaining();
         return target;
-    } else if (allowsFlat && entry.child("address").isSet) return readSsh(entry, usesOpenSsh);
+    } else if (options.allowsFlat && entry.child("address").isSet) return readSsh(entry, options);
     else entry.error("ssh.address or openSSH.address is required");
     return undefined;
 }
 
-function readSsh(ssh: Field, usesOpenSsh: boolean): Target {
+function readSsh(ssh: Field, options: ConnectionOptions): Target {
     const { host, connection } = readEndpoint(ssh);
-    const [keyPath, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
+    const [path, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
     const bastion = ssh.child("bastion");
-    if (keyPath === undefined && (!usesOpenSsh || bastion.isSet)) {
+    const usesOpenSsh = options.usesOpenSsh && !bastion.isSet;
+    // In k0sctl, a public key selects that key in the agent. OpenSSH's IdentityFile does the same.
+    const selectsInAgent =
+        !usesOpenSsh && path !== undefined && (options.local.isPublicKey?.(path) ?? path.endsWith(".pub"));
+    const keyPath = selectsInAgent ? undefined : path;
+    if (selectsInAgent) {
+        ssh.child("keyPath").warn(
+            "keyPath is a public key, so the SSH agent is used. All of its keys are offered; " +
+                "to offer only this one, use openSSH with the option IdentitiesOnly",
+        );
+    }
+    if (path === undefined && !usesOpenSsh) {
         ssh.warn(
             "keyPath is not set, so the SSH agent or PULUMI_MKE_PRIVATE_KEY is used; " +
                 "~/.ssh/config and the default keys in ~/.ssh are read only with openSSH",
         );
     }
-    const jump = bastion.isSet ? readSsh(bastion, false) : undefined;
+    const jump = bastion.isSet ? readSsh(bastion, { ...options, usesOpenSsh: false }) : undefined;
     bastion.rejectRemaining();
     const proxy = jump && { host: jump.host, ...jump.connection };
     return { host, connection: { ...connection, ...defined({ keyPath, hostKey, proxy }) } };

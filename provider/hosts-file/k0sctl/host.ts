@@ -4,7 +4,7 @@ import { quote } from "../../inputs/shape";
 import type { Bag } from "../../model/bag";
 import { namesIn } from "../../model/flags";
 import { kindOf } from "../../model/inputs";
-import { type ListedHost, type LocalFiles, nonEmpty } from "../listed";
+import { type ListedHost, nonEmpty } from "../listed";
 import { type ConnectionOptions, readConnection } from "./connection";
 import type { Field } from "./field";
 import { type InstallFlags, readFlags } from "./flags";
@@ -12,7 +12,6 @@ import { readUploads } from "./uploads";
 
 export interface HostOptions extends ConnectionOptions {
     readonly version: string | undefined;
-    readonly local: LocalFiles;
 }
 
 const ROLES = ["controller", "controller+worker", "worker"];
