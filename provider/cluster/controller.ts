@@ -79,6 +79,9 @@ export class Unusable extends Error {}
 /** It serves, and not the cluster that is asked for. */
 export class OtherCluster extends Unusable {}
 
+/** It serves the pinned cluster ID with another CA than the pinned one. */
+export class OtherCa extends OtherCluster {}
+
 /** There is no cluster on it, or it is the target: not a sign that a cluster is out of reach. */
 export class NoCluster extends Unusable {}
 

@@ -5,7 +5,14 @@ import type { ControllerAddress } from "../model/inputs";
 import type { Log } from "../basics/log";
 import type { Member } from "../model/cluster";
 import { agreed, pinMismatch, type Pins } from "./agreement";
-import { type ClusterConnection, type ControllerClients, NoCluster, OtherCluster, Unusable } from "./controller";
+import {
+    type ClusterConnection,
+    type ControllerClients,
+    NoCluster,
+    OtherCa,
+    OtherCluster,
+    Unusable,
+} from "./controller";
 import type { HostFacts } from "../model/host";
 import { lostHostsIn } from "../model/lost-hosts";
 import { firstUsable, type Inspected } from "./first-usable";
@@ -346,5 +353,5 @@ async function connectThrough(
     const mismatch = pinMismatch(request.pins, connection);
     if (mismatch === undefined) return connection;
     connection.close();
-    throw new OtherCluster(mismatch);
+    throw new (request.pins.clusterId === connection.helperFacts.clusterId ? OtherCa : OtherCluster)(mismatch);
 }

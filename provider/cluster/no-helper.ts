@@ -5,13 +5,16 @@ import type { HostFacts } from "../model/host";
 import { RESTORE_ADVICE, START_LONE_CONTROLLER } from "../model/start-advice";
 import { FINDING_HELPER } from "./agreement";
 import { hostOf } from "./cluster-view";
-import { NeverJoined, NoCluster, NoLeader, NotInstalled, Silent } from "./controller";
+import { NeverJoined, NoCluster, NoLeader, NotInstalled, OtherCa, Silent } from "./controller";
 import { LostHostError } from "./lost-hosts";
 import { type Condition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
 
 const NONE_USABLE = "none of the controllers can be used";
+const PIN_NEW_CA =
+    "If you have replaced the cluster's CA, set `cluster.caFingerprint` to the new fingerprint and run `pulumi up`, before you remove " +
+    `any node: ${documentPath("guides/certificates.md")}#replacing-the-ca`;
 
 /**
  * The node itself is the only controller that is left, answers by SSH, and its cluster cannot be asked. `advice` is for where
@@ -34,7 +37,8 @@ export class LoneControllerError extends RefusedError {
 export class OtherClusterError extends RefusedError {
     constructor(host: string, cause: Error) {
         const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
-        super({ stage: FINDING_HELPER, host, what, topic: "foreign-cluster", cause });
+        const advice = cause instanceof OtherCa ? PIN_NEW_CA : undefined;
+        super({ stage: FINDING_HELPER, host, what, advice, topic: "foreign-cluster", cause });
     }
 }
 
@@ -60,6 +64,8 @@ export interface Skipped extends ControllerState {
     readonly isSilent?: boolean;
     /** It answered by SSH, and then not in time. */
     readonly isSlow?: boolean;
+    /** It has the pinned cluster ID, and another CA. */
+    readonly hasOtherCa?: boolean;
     /** It has a cluster, of a kind that no other controller changes. */
     readonly unsupported?: UnsupportedStorageError;
 }
@@ -81,6 +87,7 @@ export function skippedFor(host: string, error: unknown, facts?: HostFacts): Ski
         isAway: error instanceof AwayError,
         isSilent,
         isSlow: error instanceof TimeoutError,
+        hasOtherCa: error instanceof OtherCa,
         ...(error instanceof UnsupportedStorageError && { unsupported: error }),
     };
 }
@@ -124,6 +131,7 @@ export function noHelper({ target, mayBeLast, isKnown, own }: Asking, candidates
               ? REPLACED
               : (adviceOnDates(output) ??
                 otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
+        ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
     if (isNew) return new NoClusterError(details);

@@ -5,7 +5,7 @@ import { LoneControllerError } from "../../cluster/no-helper";
 import { untilEnded } from "../../run/in-flight";
 import { startAlone } from "./lone-controller";
 import type { End } from "./retry-policy";
-import { candidatesFor, type Node, openSession, type Purpose, type Session } from "./session";
+import { candidatesFor, type Node, openSession, pinsOf, type Purpose, type Session } from "./session";
 import { logOf } from "./target";
 import type { Abandon } from "./task";
 
@@ -45,6 +45,6 @@ export async function connect<T>(
         const { token } = state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
             throw error;
-        return startAlone(node, { ...state, token }, error, abandon);
+        return startAlone(node, { ...state, ...pinsOf(node), token }, error, abandon);
     }
 }

@@ -6,6 +6,7 @@ import { InputError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import { optional } from "../../basics/optional";
 import { tellingProgress } from "../../basics/progress";
+import type { Pins } from "../../cluster/agreement";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
 import { unlessLost } from "../../cluster/lost-hosts";
@@ -189,11 +190,15 @@ export function candidatesFor(node: Node, clusterId: string | undefined): Contro
     return [...listed, ...unlisted.map((one) => withLogin(one, current))].sort((a, b) => rank(a) - rank(b));
 }
 
-/** The pins in the state and in the program must agree: an update never moves a node to another cluster. */
-function pinsOf({ inputs: { host, cluster }, state }: Node): { clusterId?: string; caFingerprint?: string } {
+/**
+ * An update never moves a node to another cluster, so the IDs in the state and in the program must agree. For that ID, the program may
+ * pin a CA that has replaced the stored one (safety.md 1).
+ */
+export function pinsOf({ inputs: { host, cluster }, state }: Node): Pins {
     const agreed = (input: "id" | "caFingerprint", stored: string | undefined): string | undefined => {
         const given = cluster[input];
         if (given === undefined || stored === undefined || given === stored) return stored ?? given;
+        if (input === "caFingerprint" && state.clusterId !== undefined) return given;
         throw new InputError({
             stage: "looking for the cluster",
             host,
