@@ -8,6 +8,7 @@ import { describeMember } from "../state/cluster-health";
 import { nameCollisions, refuseName, refuseTwin } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";
 import { isOurs, markerOf, ownership } from "../state/identity";
+import { refuseMovedController } from "../state/moved-controller";
 import { type AddSteps, cellFor } from "../tables/matrix";
 import {
     additionTo,
@@ -43,7 +44,7 @@ export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const seen = look(situation);
     if (!("scenario" in seen)) return seen;
     const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
-    if ("what" in course) return course;
+    if ("what" in course) return refuseMovedController(situation.host, situation.cluster) ?? course;
     return (
         refuseDoubt(situation, seen) ??
         refuseJoin(situation, course) ??

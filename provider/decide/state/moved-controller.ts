@@ -1,0 +1,29 @@
+import { addressesOf, shareAddress } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+import { removeUnreachableCommand } from "../../model/intent";
+import { type Refusal, refuse } from "../plans/refusal";
+import { describeMember } from "./cluster-health";
+
+/**
+ * Explains a controller whose database belongs to a member that etcd lists at an address that the host no longer has. If that member
+ * is healthy, the host is a copy of its disk instead.
+ */
+export function refuseMovedController(host: HostFacts, { members, helper }: ClusterFacts): Refusal | undefined {
+    const { etcdIds } = host.data;
+    const member = members.find(({ id }) => id === etcdIds?.memberId && etcdIds.clusterId === helper.etcdClusterId);
+    if (member === undefined || member.health === "healthy" || shareAddress(member.peerHosts, addressesOf(host)))
+        return undefined;
+    const former = member.peerHosts.join(", ");
+    const evidence = [`the host has the etcd database of member ${describeMember(member)}`];
+    return {
+        ...refuse(
+            `the controller's address has changed: etcd expects it at ${former}`,
+            evidence,
+            "broken-installation",
+        ),
+        advice:
+            `Give the machine ${former} again, restart k0s on it, and use that address in the program. To keep the new address ` +
+            `instead, reset the host, which erases it, and run \`${removeUnreachableCommand(member.peerHosts)}\`: it then joins as a new member.`,
+    };
+}
