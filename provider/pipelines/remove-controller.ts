@@ -5,6 +5,7 @@ import type { Leaver } from "../decide/state/controller-lease";
 import type { Member } from "../model/cluster";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
+import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { proveSameEtcd } from "../stages/checks/same-etcd";
 import {
     deleteControllerLeases,
@@ -52,6 +53,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
         checkVersions,
         // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
         finished === undefined && step(requireStableCluster, exemptFromHealth(clusterFacts, nodeName, member)),
+        member !== undefined && removal.recordAs !== "rebuild" && warnOfPinnedAddress,
         step(beforeRemoval, removal),
         member && step(backUpBefore, "remove"),
         step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove", gone)),

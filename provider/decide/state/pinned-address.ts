@@ -1,0 +1,44 @@
+/** Finds the settings that reach the API through one controller's own address. Values may be secret, so only their keys are reported. */
+import { isIPv6 } from "node:net";
+import { normalAddress } from "../../model/addresses";
+import { bagOf, isBag } from "../../model/bag";
+
+/** These describe the controllers themselves. Workers that depend on `externalAddress` have their own rule (safety.md 20). */
+const OWN_SETTINGS =
+    /^spec\.(api\.(address|sans|externalAddress)|storage\.etcd\.peerAddress|network\.controlPlaneLoadBalancing)\b/;
+
+/** The paths in a k0s configuration whose text contains one of the addresses. */
+export function settingsNaming(addresses: readonly string[], value: unknown, path = ""): string[] {
+    if (OWN_SETTINGS.test(path) || /^(metadata|status)$/.test(path)) return [];
+    if (Array.isArray(value)) {
+        return value.flatMap((item, index) => {
+            const { name } = bagOf(item);
+            return settingsNaming(addresses, item, `${path}[${typeof name === "string" ? name : index}]`);
+        });
+    }
+    if (isBag(value)) {
+        return Object.entries(value).flatMap(([key, item]) =>
+            settingsNaming(addresses, item, path === "" ? key : `${path}.${key}`),
+        );
+    }
+    if (typeof value !== "string") return [];
+    const lines = value
+        .split("\n")
+        .filter((line) => !/^\s*#/.test(line) && addresses.some((one) => mentions(line, one)));
+    // Helm values are YAML within a string.
+    const keys = lines.map((line) => /^\s*([A-Za-z][\w.-]*):\s/.exec(line)?.[1]);
+    return [...new Set(keys.map((key) => (key === undefined ? path : `${path} (${key})`)))];
+}
+
+function mentions(text: string, address: string): boolean {
+    const words = text.split(isIPv6(address) ? /[^\w:]+/ : /[^\w.-]+/);
+    return words.some((word) => word !== "" && normalAddress(word) === normalAddress(address));
+}
+
+export function pinnedAddressWarning(host: string, places: readonly string[]): string | undefined {
+    if (places.length === 0) return undefined;
+    return (
+        `the address of ${host} is still used by ${places.join(", ")}. Those clients fail once this controller is removed, unless ` +
+        "another takes its address. Point them at a load balancer, or at a controller that stays."
+    );
+}

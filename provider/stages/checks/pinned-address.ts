@@ -1,0 +1,21 @@
+import { optional } from "../../basics/optional";
+import type { ClusterConnection } from "../../cluster/controller";
+import { pinnedAddressWarning, settingsNaming } from "../../decide/state/pinned-address";
+import type { Operation } from "../operation";
+
+/** Undefined unless the cluster's configuration uses the address of a controller that is about to leave. */
+export async function findPinnedAddress(
+    { config, kube }: Pick<ClusterConnection, "config" | "kube">,
+    host: string,
+    peerAddress: string,
+): Promise<string | undefined> {
+    const addresses = [host, peerAddress];
+    const dynamic = await optional(kube.dynamicConfig());
+    return pinnedAddressWarning(host, settingsNaming(addresses, dynamic ?? config));
+}
+
+/** Only warns, because the controller may be dead, or its successor may take the address. */
+export async function warnOfPinnedAddress({ cluster, inputs, peerAddress, log }: Operation): Promise<void> {
+    const warning = await findPinnedAddress(cluster, inputs.host, peerAddress);
+    if (warning !== undefined) log.line(`warning: ${warning}`, "quiet");
+}
