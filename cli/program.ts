@@ -5,6 +5,7 @@ import { InputError, LocalFileError, messageOf } from "../provider/basics/errors
 import { logInto } from "../provider/basics/log";
 import { backup } from "./backup";
 import { convert } from "./convert";
+import { defrag } from "./defrag";
 import { explain } from "./explain";
 import { inspect } from "./inspect";
 import { kubeconfig } from "./kubeconfig";
@@ -18,7 +19,7 @@ class UsageError extends Error {}
 /** Adds a command. What it does is run by `does`, which keeps how it ends. */
 export type Command = (program: Argv, terminal: Terminal, does: (action: Promise<ExitCode>) => Promise<void>) => Argv;
 
-const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup, restore];
+const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup, restore, defrag];
 
 /** Runs the command line. It never throws, and never ends the process. */
 export async function run(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
@@ -46,7 +47,7 @@ function frame(): Argv {
         yargs()
             .scriptName("pulumi-mke")
             .usage(
-                "Usage: npx --no-install $0 COMMAND\n\nInspects, backs up and restores MKE 4 and k0s clusters. Only `restore --confirm` changes one.",
+                "Usage: npx --no-install $0 COMMAND\n\nInspects and maintains MKE 4 and k0s clusters. Only `restore --confirm` and `defrag` change one.",
             )
             .completion("completion", "Print a shell completion script")
             .epilogue("Exit codes: 0 success, 1 failure, 2 drift, 3 refused, 4 invalid input. See docs/cli.md.")

@@ -65,3 +65,13 @@ export async function subjectsIn(file: string, terminal: Terminal, flags: FileFl
 export function clusterOf([first]: readonly Subject[]): { readonly cluster: Subject["inputs"]["cluster"] | undefined } {
     return { cluster: first?.inputs.cluster };
 }
+
+/** The same for a command that changes the cluster: a stack must have only one, and its state pins it. */
+export function pinnedClusterOf(subjects: readonly Subject[]): object {
+    const [id, ...others] = new Set(subjects.flatMap(({ state }) => state?.clusterId ?? []));
+    if (others.length > 0) {
+        const what = "the stack has nodes of several clusters";
+        throw new InputError({ stage: "reading the stack", what, advice: "Use a hosts file that lists one of them." });
+    }
+    return { ...clusterOf(subjects).cluster, ...(id !== undefined && { id }) };
+}

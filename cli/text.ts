@@ -126,7 +126,7 @@ function indented(lines: readonly string[]): string[] {
     return lines.map((line) => `    ${line}`);
 }
 
-function columns(rows: readonly (readonly string[])[]): string[] {
+export function columns(rows: readonly (readonly string[])[]): string[] {
     const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
     return rows.map((row) =>
         row

@@ -13,9 +13,13 @@ export interface Asker {
     readonly tell?: (line: string) => void;
     /** Tries again for as long as there is time, where what is in the way may pass: a controller that restarts. Default false. */
     readonly patient?: boolean;
+    /** The action changes the cluster, so all controllers that respond must agree on it (safety.md 1). Default false. */
+    readonly changes?: boolean;
 }
 
 const { openHost, closeAll } = newHosts();
+/** For use within an action of `throughCluster`, which closes the connections. */
+export { openHost };
 let looks = 0;
 
 /**
@@ -24,12 +28,12 @@ let looks = 0;
  */
 export async function throughCluster<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: LookInputs,
-    { name, tell, patient = false }: Asker,
+    { name, tell, patient = false, changes = false }: Asker,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, tell);
     const request = {
-        ...{ candidates: controllers, target: undefined, openHost, log, onlyToRead: true },
+        ...{ candidates: controllers, target: undefined, openHost, log, onlyToRead: !changes },
         pins: defined({ clusterId: id, caFingerprint }),
     };
     const limit = Deadline.afterSeconds(timeout, "timeout");

@@ -1,10 +1,10 @@
-import type { ClusterClient, Etcd3, IOptions, MaintenanceClient } from "etcd3";
+import type { ClusterClient, Etcd3, IOptions, KVClient, MaintenanceClient } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
-import { etcdError, isMemberNotFound } from "./errors";
-import type { Etcd, EtcdMembers, Kept } from "./index";
+import { etcdError, isCompacted, isMemberNotFound } from "./errors";
+import type { Etcd, EtcdMembers, Kept, MaintainedEtcd } from "./index";
 import { Tunnel } from "./tunnel";
 
 /** Where k0s's etcd listens, as seen from its host. */
@@ -35,7 +35,7 @@ export async function connectEtcd(
     dataDir: string,
     deadline: Deadline,
     options: EtcdOptions = {},
-): Promise<Etcd> {
+): Promise<MaintainedEtcd> {
     return openEtcd(host, await readEtcdCredentials(host, dataDir, deadline), options);
 }
 
@@ -66,7 +66,11 @@ export async function readEtcdCredentials(
 /** It takes a while, and a preview asks no etcd. */
 export const loadEtcd = () => import("etcd3");
 
-export async function openEtcd(host: HostView, credentials: EtcdCredentials, options: EtcdOptions = {}): Promise<Etcd> {
+export async function openEtcd(
+    host: HostView,
+    credentials: EtcdCredentials,
+    options: EtcdOptions = {},
+): Promise<MaintainedEtcd> {
     const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT } = options;
     const { Etcd3 } = await loadEtcd();
     const tunnel = await Tunnel.open(host, server, timeout);
@@ -97,11 +101,16 @@ type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
 /** The part of a fault handling policy that etcd3 uses; this one hands every call through. */
 const once = { execute: <T>(call: () => T): T => call() } as unknown as Policy;
 
-class EtcdClient implements Etcd {
+function until(deadline: Deadline): { deadline: number } {
+    return { deadline: Date.now() + deadline.remaining };
+}
+
+class EtcdClient implements MaintainedEtcd {
     constructor(
         private readonly address: string,
         private readonly client: Pick<Etcd3, "get" | "if" | "put"> & {
             readonly cluster: ClusterClient;
+            readonly kv: KVClient;
             readonly maintenance: MaintenanceClient;
         },
         private readonly tunnel: Tunnel,
@@ -176,6 +185,33 @@ class EtcdClient implements Etcd {
                 .commit(),
         );
         return succeeded;
+    }
+
+    async usage(): ReturnType<MaintainedEtcd["usage"]> {
+        const { header, dbSize, dbSizeInUse } = await this.call("status", () => this.client.maintenance.status());
+        return { size: Number(dbSize), sizeInUse: Number(dbSizeInUse), revision: header.revision };
+    }
+
+    async compact(revision: string, deadline: Deadline): Promise<void> {
+        try {
+            await this.call("compacting", () => this.client.kv.compact({ revision, physical: true }, until(deadline)));
+        } catch (error) {
+            // etcd reports this only once the earlier compaction has finished on this member.
+            if (!(error instanceof MkeError && isCompacted(error.details.cause))) throw error;
+        }
+    }
+
+    async defragment(deadline: Deadline): Promise<void> {
+        await this.call("defragmenting", () => this.client.maintenance.defragment(until(deadline)));
+    }
+
+    async clearSpaceAlarms(): Promise<void> {
+        const { maintenance } = this.client;
+        const { alarms } = await this.call("alarms", () => maintenance.alarm({ action: "Get", alarm: "Nospace" }));
+        for (const { memberID } of alarms)
+            await this.call("clearing the alarm", () =>
+                maintenance.alarm({ action: "Deactivate", alarm: "Nospace", memberID }),
+            );
     }
 
     close(): void {

@@ -40,6 +40,10 @@ export function isMemberNotFound(error: unknown): boolean {
     return grpcFailure(error).text.includes("member not found");
 }
 
+export function isCompacted(error: unknown): boolean {
+    return grpcFailure(error).text.includes("has been compacted");
+}
+
 /**
  * The error of one call. `tunnelError` is why the connection below failed, if it did: etcd's own answers always name
  * `etcdserver` or `raft`, everything else with the code UNAVAILABLE is the connection.

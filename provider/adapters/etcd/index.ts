@@ -1,3 +1,5 @@
+import type { Deadline } from "../../basics/deadline";
+
 /** One controller's own etcd, by gRPC through SSH with the controller's certificates. It does and never decides. */
 export interface Etcd {
     /** Linearizable by default, and then fails without quorum. Health is not part of it. */
@@ -26,6 +28,18 @@ export interface Etcd {
     /** Writes it in the place of what was read before (undefined: nothing was there); false where somebody else was faster. */
     keep(name: string, content: string, before: Kept | undefined): Promise<boolean>;
     close(): void;
+}
+
+/** The calls that manage one member's database file. */
+export interface MaintainedEtcd extends Etcd {
+    /** In bytes: the file, and the part of it that a defragmentation keeps. */
+    usage(): Promise<{ readonly size: number; readonly sizeInUse: number; readonly revision: string }>;
+    /** Discards the cluster's history before that revision, and waits until this member has done so. */
+    compact(revision: string, deadline: Deadline): Promise<void>;
+    /** Rewrites this member's file. The member serves nothing meanwhile. */
+    defragment(deadline: Deadline): Promise<void>;
+    /** Deactivates the NOSPACE alarms of all members. */
+    clearSpaceAlarms(): Promise<void>;
 }
 
 export interface Kept {

@@ -2,6 +2,7 @@ import { RENEW_CERTIFICATES } from "../../basics/certificate-dates";
 import { AVOID_FULL_ETCD, FREE_ETCD_SPACE } from "../../basics/etcd-space";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
+import { isSpaceAlarm } from "../plans/plan-defrag";
 
 /** Milliseconds before their expiry from which certificates are reported. */
 const CERTIFICATE_NOTICE = 30 * 24 * 3_600_000;
@@ -14,15 +15,19 @@ export function warningsFor(
     host: Pick<HostFacts, "certificatesExpire"> | undefined,
     { alarms, etcdSpace, now }: Pick<ClusterFacts, "alarms" | "etcdSpace" | "now">,
 ): string[] {
-    const isFull = alarms.some((alarm) => alarm.startsWith("NOSPACE"));
+    const isFull = alarms.some(isSpaceAlarm);
     return [
         ...certificateWarnings(host?.certificatesExpire, now),
         ...(isFull ? [FREE_ETCD_SPACE] : spaceWarnings(etcdSpace)),
     ];
 }
 
+export function isNearlyFull({ size, quota }: NonNullable<ClusterFacts["etcdSpace"]>): boolean {
+    return size >= quota * SPACE_NOTICE;
+}
+
 function spaceWarnings(space: ClusterFacts["etcdSpace"]): string[] {
-    if (space === undefined || space.size < space.quota * SPACE_NOTICE) return [];
+    if (space === undefined || !isNearlyFull(space)) return [];
     const [size, quota] = [space.size, space.quota].map((bytes) => Math.round(bytes / MIB));
     return [`etcd's database uses ${size} MiB of its ${quota} MiB quota. ${AVOID_FULL_ETCD}`];
 }

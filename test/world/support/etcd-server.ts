@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
-import type { Etcd } from "../../../provider/adapters/etcd";
+import type { MaintainedEtcd } from "../../../provider/adapters/etcd";
 import { loopbackHost } from "./loopback-host";
 import { type Leaf, TestCa } from "./pki";
 import { findProgram, freePorts, RunningProgram, temporaryFolder } from "./program";
@@ -28,14 +28,15 @@ export class EtcdCluster {
         readonly ca: TestCa,
         readonly client: Leaf,
         private readonly server: Leaf,
+        private readonly flags: readonly string[],
     ) {}
 
-    static async start(names: readonly string[]): Promise<EtcdCluster> {
+    static async start(names: readonly string[], flags: readonly string[] = []): Promise<EtcdCluster> {
         const ca = await TestCa.create("etcd-ca");
         const names_ = ["localhost", "127.0.0.1"];
         const [client, server] = [await ca.issue("CN=client", names_), await ca.issue("CN=server", names_)];
         for (let attempt = 1; ; attempt += 1) {
-            const cluster = new EtcdCluster(ca, client, server);
+            const cluster = new EtcdCluster(ca, client, server, flags);
             try {
                 await cluster.run(names);
                 return cluster;
@@ -70,7 +71,7 @@ export class EtcdCluster {
     }
 
     /** The provider's own client, as if through SSH on that member's host. */
-    connect(member: EtcdServer, timeout = 5000): Promise<Etcd> {
+    connect(member: EtcdServer, timeout = 5000): Promise<MaintainedEtcd> {
         const credentials = {
             ca: Buffer.from(this.ca.cert),
             cert: Buffer.from(this.client.cert),
@@ -101,6 +102,7 @@ export class EtcdCluster {
             ...["--peer-client-cert-auth", `--peer-cert-file=${cert}`, `--peer-key-file=${key}`],
             `--peer-trusted-ca-file=${ca}`,
             "--unsafe-no-fsync",
+            ...this.flags,
         ]);
         this.members.push({ name, clientPort, peerPort, process });
     }

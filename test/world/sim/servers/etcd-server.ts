@@ -140,8 +140,17 @@ const MAINTENANCE: Readonly<Record<string, Handler>> = {
         raftTerm: seat.cluster.etcd.term,
         isLearner: seat.member.learner,
         dbSize: seat.cluster.etcd.dbSize,
+        dbSizeInUse: seat.cluster.etcd.dbSize,
     }),
-    alarm: async (seat) => {
+    defragment: (seat) => change(seat, "Defragment", () => ({})),
+    alarm: async (seat, { action, memberID }) => {
+        if (action === "Deactivate") {
+            return change(seat, "AlarmDeactivate", () => {
+                const { etcd } = seat.cluster;
+                etcd.alarms = etcd.alarms.filter(({ memberId }) => memberId.toString() !== memberID);
+                return {};
+            });
+        }
         await voterCommits(seat);
         const alarms = seat.cluster.etcd.alarms.map(({ memberId, alarm }) => ({
             memberID: memberId.toString(),
@@ -170,6 +179,7 @@ const KV: Readonly<Record<string, Handler>> = {
         const kvs = found === undefined ? [] : [{ key, value: found.value, mod_revision: String(found.revision) }];
         return { header: header(seat), kvs, count: kvs.length };
     },
+    compact: (seat) => change(seat, "Compact", () => ({})),
     txn: async (seat, request) => {
         const { compare, success } = request as unknown as Txn;
         const { kept, store } = seat.cluster;

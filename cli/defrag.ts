@@ -1,0 +1,51 @@
+import { messageOf, RefusedError } from "../provider/basics/errors";
+import { inMiB, printable } from "../provider/basics/text";
+import { clusterInputs } from "../provider/inspect";
+import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
+import type { Command } from "./program";
+import { FILE, FILE_OPTIONS, pinnedClusterOf, subjectsIn } from "./subjects";
+import { EXIT, type ExitCode } from "./terminal";
+import { columns } from "./text";
+
+export const defrag: Command = (program, terminal, does) =>
+    program.command(
+        "defrag [file]",
+        "Defragment etcd's members one at a time, and clear a NOSPACE alarm",
+        (options) =>
+            options
+                .positional("file", FILE)
+                .options(FILE_OPTIONS)
+                .option("timeout", { type: "number", default: 600, describe: "Seconds to allow for each member" })
+                .check(
+                    ({ timeout }) =>
+                        (Number.isInteger(timeout) && timeout > 0 && timeout <= 86_400) ||
+                        "--timeout must be a whole number from 1 to 86400",
+                ),
+        ({ file, timeout, ...flags }) => {
+            const defragment = async (): Promise<ExitCode> => {
+                const inputs = clusterInputs({ cluster: pinnedClusterOf(await subjectsIn(file, terminal, flags)) });
+                try {
+                    const report = await defragCluster(inputs, timeout, { name: "defrag" });
+                    terminal.stdout.write(printable(`${reportAsText(report).join("\n")}\n`));
+                    return report.skipped.length === 0 ? EXIT.fine : EXIT.failed;
+                } catch (error) {
+                    if (!(error instanceof RefusedError)) throw error;
+                    terminal.stderr.write(`${messageOf(error)}\n`);
+                    return EXIT.refused;
+                }
+            };
+            return does(defragment());
+        },
+    );
+
+function reportAsText({ members, skipped, clearedAlarm }: DefragReport): string[] {
+    const rows = members.map(({ name, before, after }) => [name, inMiB(before), inMiB(after)]);
+    return [
+        ...columns([["MEMBER", "BEFORE", "AFTER"], ...rows]),
+        ...(clearedAlarm ? ["The NOSPACE alarm is cleared, and etcd accepts writes."] : []),
+        ...skipped.map(
+            (name) =>
+                `${name} was not reached, and may raise the alarm again. Recover or remove it, then run this again.`,
+        ),
+    ];
+}

@@ -1,0 +1,64 @@
+/** Whether etcd's members may be defragmented, and in which order. */
+import { inMiB } from "../../basics/text";
+import { memberIdToHex } from "../../model/cluster";
+import { type Refusal, refuse } from "./refusal";
+
+const MIB = 1024 ** 2;
+
+export interface DefragMember {
+    readonly id: bigint;
+    readonly name: string;
+    /** Undefined unless the member has just served a linearizable read through its own host. */
+    readonly reached: { readonly sizeInUse: number; readonly diskFreeMiB: number } | undefined;
+    readonly isDone: boolean;
+}
+
+export interface DefragSituation {
+    readonly members: readonly DefragMember[];
+    readonly leaderId: bigint | undefined;
+    readonly alarms: readonly string[];
+    /** etcd rejected writes when the command began. */
+    readonly isFull: boolean;
+}
+
+/** `next`: undefined once all members that can be reached are done. */
+export type DefragStep = { readonly kind: "defrag"; readonly next: bigint | undefined };
+
+export function isSpaceAlarm(alarm: string): boolean {
+    return alarm.startsWith("NOSPACE");
+}
+
+/**
+ * A member serves nothing while it is defragmented, so all others must be healthy. A full etcd is the exception: its writes are down
+ * already, and a dead member cannot be removed until they are back.
+ */
+export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSituation): DefragStep | Refusal {
+    const others = alarms.filter((alarm) => !isSpaceAlarm(alarm));
+    if (others.length > 0) return refuse("etcd has an alarm other than NOSPACE", others, "unhealthy-bystander");
+    const absent = members.filter(({ reached }) => reached === undefined);
+    if (absent.length > 0 && !isFull) {
+        const evidence = absent.map((member) => `${nameOf(member)} is not healthy, or no listed host leads to it`);
+        return {
+            ...refuse("all etcd members must be healthy voters", evidence, "unhealthy-bystander", true),
+            advice: "Recover these controllers, and list all controllers in the file or with --controller.",
+        };
+    }
+    const pending = members.flatMap(({ reached, ...member }) =>
+        reached === undefined || member.isDone ? [] : [{ ...member, ...reached }],
+    );
+    const cramped = pending.filter(({ sizeInUse, diskFreeMiB }) => diskFreeMiB * MIB < sizeInUse);
+    if (cramped.length > 0) {
+        const evidence = cramped.map(
+            (one) => `${nameOf(one)} needs ${inMiB(one.sizeInUse)}, and has ${one.diskFreeMiB} MiB free`,
+        );
+        return {
+            ...refuse("defragmenting writes a copy of the database", evidence),
+            advice: "Free disk space on these hosts.",
+        };
+    }
+    return { kind: "defrag", next: (pending.find(({ id }) => id !== leaderId) ?? pending[0])?.id };
+}
+
+export function nameOf({ id, name }: Pick<DefragMember, "id" | "name">): string {
+    return name === "" ? memberIdToHex(id) : name;
+}

@@ -1,0 +1,122 @@
+/** `pulumi-mke defrag`: connects to each member, and holds the control plane's lock unless a full etcd cannot store it. */
+import { connectEtcd } from "../adapters/etcd/client";
+import type { HostView } from "../adapters/host";
+import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
+import { Deadline } from "../basics/deadline";
+import { LockError, MkeError, reasonOf } from "../basics/errors";
+import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
+import { type Log, prefixedLog } from "../basics/log";
+import type { ClusterConnection } from "../cluster/helper";
+import { checkGuards } from "../decide/plans/guards";
+import { isSpaceAlarm } from "../decide/plans/plan-defrag";
+import { refusedBy } from "../decide/plans/refusal";
+import { isNearlyFull } from "../decide/state/warnings";
+import type { LookInputs } from "../inputs/functions";
+import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
+import { locksIn } from "../lock/peek";
+import { DEFRAGMENTING, defragmentMembers, type DefragReport, type MemberAccess } from "../stages/defragment";
+import { type Asker, openHost, throughCluster } from "./way";
+
+export type { DefragReport };
+
+/** All runs of the command count as one stack, so that one takes over the lock of another that was killed. */
+const OWNER = "pulumi-mke/cli/defrag/etcd";
+const LOCK_WAIT_SECONDS = 120;
+/** The Lease cannot be renewed while the helper's own member is defragmented, so it outlasts that by this much. */
+const LEASE_MARGIN_SECONDS = 120;
+const CONNECT_SECONDS = 20;
+
+/** `seconds`: the time limit for each member. */
+export function defragCluster(inputs: LookInputs, seconds: number, asker: Asker): Promise<DefragReport> {
+    const log = prefixedLog(asker.name, asker.tell);
+    return throughCluster(inputs, { ...asker, changes: true }, async (cluster) => {
+        const { kube, etcd, helperFacts } = cluster;
+        const run = async (isFull: boolean, proceed: () => Promise<void>): Promise<DefragReport> => {
+            const access = await connectMembers(inputs, cluster, log);
+            const report = await defragmentMembers({ access, isFull, seconds, proceed, log }).finally(() =>
+                closeAll(access),
+            );
+            const space = {
+                size: Math.max(...report.members.map(({ after }) => after)),
+                quota: etcdQuotaOf(cluster.config),
+            };
+            if (isNearlyFull(space))
+                log.line(`warning: the data still fills most of etcd's quota. ${RAISE_QUOTA}`, "quiet");
+            return report;
+        };
+        const withoutLock = (): Promise<DefragReport> => {
+            log.line("etcd is full and cannot store the lock; continuing without it");
+            return run(true, () => requireNoHolder(cluster));
+        };
+        if ((await etcd.alarms()).some(isSpaceAlarm)) return withoutLock();
+        const request = { kube: () => kube, clusterId: helperFacts.clusterId, owner: OWNER, log };
+        return withLock(
+            { ...request, kind: { controlPlane: true }, timeoutSeconds: LOCK_WAIT_SECONDS },
+            async (held) => {
+                if ((await etcd.members()).members.length <= 2)
+                    log.line("warning: with fewer than three members, the API pauses meanwhile", "quiet");
+                return run(false, () => held.stretch(seconds + LEASE_MARGIN_SECONDS));
+            },
+        ).catch((error: unknown) => {
+            // Writing the Lease may be what raises the alarm.
+            if (error instanceof MkeError && isOutOfSpace(error.message)) return withoutLock();
+            throw error;
+        });
+    });
+}
+
+/** No operation can take the lock while etcd is full, but one that took it earlier may act until its Lease expires. */
+async function requireNoHolder({ kube }: ClusterConnection): Promise<void> {
+    const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
+    const lock = locksIn(leases, kube.now()).find(({ name }) => name === CONTROL_PLANE_LEASE);
+    if (lock === undefined || lock.owner === OWNER || lock.renewedAgo > lock.lifetime) return;
+    throw new LockError({
+        stage: DEFRAGMENTING,
+        what: `${lock.owner} holds the control plane's lock for another ${lock.lifetime - lock.renewedAgo} s`,
+        advice: `Run the command again after that. Only if that operation is definitely no longer running: \`kubectl -n ${LOCK_NAMESPACE} delete lease ${CONTROL_PLANE_LEASE}\`.`,
+        topic: "lock-held",
+    });
+}
+
+/** etcd listens for clients on loopback only, so each member is reached through its own host. */
+async function connectMembers(
+    { cluster: { controllers } }: LookInputs,
+    cluster: ClusterConnection,
+    log: Log,
+): Promise<[MemberAccess, ...MemberAccess[]]> {
+    const results = await Promise.allSettled(
+        controllers.map(({ host, connection }) => connectMember(openHost(host, connection), cluster)),
+    );
+    const access = results.flatMap((result) => (result.status === "fulfilled" && result.value ? [result.value] : []));
+    const failures = results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : []));
+    const fatal = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
+    // The helper comes first, because its member has just served a linearizable read.
+    const helper = access.find(({ id }) => id === cluster.helperFacts.memberId);
+    if (fatal !== undefined || helper === undefined) {
+        closeAll(access);
+        throw fatal ?? failures[0];
+    }
+    for (const error of failures) log.line(reasonOf(error));
+    return [helper, ...access.filter((one) => one !== helper)];
+}
+
+/** Undefined if the host does not run a member of this cluster. */
+async function connectMember(host: HostView, { helperFacts }: ClusterConnection): Promise<MemberAccess | undefined> {
+    const deadline = Deadline.afterSeconds(CONNECT_SECONDS);
+    const facts = await host.probe({ dataDir: helperFacts.dataDir, k0sPath: helperFacts.k0sPath }, deadline);
+    const busy = checkGuards({ host: facts });
+    if (busy !== undefined) throw refusedBy(busy, host.address);
+    if (facts.status.state !== "answers" || facts.status.role !== "controller") return undefined;
+    const etcd = await connectEtcd(host, facts.status.dataDir, deadline);
+    const { memberId, clusterId } = await etcd.status().catch((error: unknown) => {
+        etcd.close();
+        throw error;
+    });
+    if (clusterId === helperFacts.etcdClusterId) return { id: memberId, etcd, diskFreeMiB: facts.diskFreeMiB };
+    etcd.close();
+    return undefined;
+}
+
+function closeAll(access: readonly MemberAccess[]): void {
+    for (const { etcd } of access) etcd.close();
+}

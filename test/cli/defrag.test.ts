@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { CONTROL_PLANE_LEASE } from "../../provider/lock";
+import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
+import { failFast } from "../world/sim/fail-fast";
+import { type Ended, HostsFolder, pulumiMke } from "./command";
+
+const NAMES = ["c1", "c2", "c3"];
+
+describe("pulumi-mke defrag", function () {
+    this.timeout("2m");
+    let sim: Simulation;
+    let folder: HostsFolder;
+
+    const defrag = (): Promise<Ended> => {
+        const controllers = NAMES.map((name) => ({ host: sim.find(name).address, connection: { dialErrorLimit: 0 } }));
+        return pulumiMke(["defrag", folder.write(sim, { controllers })]);
+    };
+    const defragmented = (): unknown[] =>
+        sim.events.filter(({ what }) => what === "Defragment").map(({ host }) => host);
+    const lease = (): unknown => sim.cluster.store.get(RESOURCES.leases, CONTROL_PLANE_LEASE, "kube-system");
+
+    function raiseAlarm(): void {
+        sim.cluster.etcd.alarms = sim.cluster.etcd.members.map(({ id }) => ({ memberId: id, alarm: "NOSPACE" }));
+    }
+
+    beforeEach(async () => {
+        sim = await startSimulation({ speed: 20, wobble: false });
+        folder = new HostsFolder();
+        NAMES.forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        failFast(sim);
+        sim.bootstrapController("c1");
+        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+    });
+
+    afterEach(async () => {
+        folder.remove();
+        await sim.close();
+    });
+
+    it("defragments each member under the lock, the leader last, without compacting", async () => {
+        const locked: boolean[] = [];
+        sim.onEvent(({ what }) => {
+            if (what === "Defragment") locked.push(lease() !== undefined);
+        });
+        const { code, stdout, stderr } = await defrag();
+        assert.equal(code, 0, stderr);
+        assert.match(stdout, /^MEMBER +BEFORE +AFTER\n(c\d +2.9 MiB +2.9 MiB\n){3}$/);
+        assert.deepEqual([locked, defragmented().at(-1), lease()], [[true, true, true], "c1", undefined]);
+        assert.ok(!sim.events.some(({ what }) => what === "Compact"));
+    });
+
+    it("refuses while a member is down, unless etcd is full", async () => {
+        sim.find("c3").powerOff();
+        const refused = await defrag();
+        assert.match(refused.stderr, /c3 is not healthy/);
+        assert.deepEqual([refused.code, defragmented()], [3, []]);
+
+        raiseAlarm();
+        const since = sim.events.length;
+        const { code, stdout } = await defrag();
+        assert.match(stdout, /alarm is cleared[^]*c3 was not reached/);
+        assert.deepEqual([code, defragmented(), sim.cluster.etcd.alarms], [1, ["c2", "c1"], []]);
+        assert.ok(!sim.events.slice(since).some(({ kind }) => kind === "api-write"));
+    });
+
+    it("respects a lock that an operation took before etcd was full", async () => {
+        raiseAlarm();
+        sim.cluster.store.create(RESOURCES.leases, {
+            metadata: {
+                name: CONTROL_PLANE_LEASE,
+                namespace: "kube-system",
+                labels: { "app.kubernetes.io/managed-by": "pulumi-mke" },
+            },
+            spec: {
+                holderIdentity: "org/project/stack/c4/1",
+                leaseDurationSeconds: 90_000,
+                renewTime: new Date().toISOString(),
+            },
+        });
+        const { code, stderr } = await defrag();
+        assert.match(stderr, /org\/project\/stack\/c4 holds the control plane's lock/);
+        assert.deepEqual([code, defragmented()], [1, []]);
+    });
+});
