@@ -31,6 +31,10 @@ export interface BackupFacts {
     readonly k0sVersion: string | undefined;
     readonly members: readonly BackedUpMember[];
     readonly nodeNames: readonly string[];
+    /** One Secret for each key that Secrets are stored with. */
+    readonly secrets: readonly SecretSample[];
+    /** Bytes of the etcd snapshot, of the image bundles, and an estimate for the compressed upload. */
+    readonly sizes: Readonly<Record<"database" | "bundles" | "upload", number>>;
     readonly mke: boolean;
     /** Paths of the image bundles that the archive lists instead of containing them. */
     readonly omittedBundles: readonly string[];
@@ -45,6 +49,13 @@ export interface RestoredSettings {
     readonly externalHost: string | undefined;
     /** The same in the backup, which the workers still use. */
     readonly formerExternalHost: string | undefined;
+}
+
+export interface SecretSample {
+    readonly namespace: string;
+    readonly name: string;
+    /** `<provider>:<key name>`, or `identity`. */
+    readonly key: string;
 }
 
 export interface BackedUpMember {

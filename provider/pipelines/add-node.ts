@@ -3,6 +3,7 @@ import type { AddPlan } from "../decide/plans/plan-types";
 import type { KnownSettings } from "../model/host";
 import { dropFiles, putFiles } from "../stages/files/program-files";
 import type { HostOperation } from "../stages/operation";
+import { requireRestoredKeys } from "../stages/restore/keys";
 import { addController, continueController } from "./add-controller";
 import { addWorker, continueWorker } from "./add-worker";
 import { pipeline, step } from "./pipeline";
@@ -14,6 +15,13 @@ import { correctSettings } from "./reinstall-node";
  * interrupted join used, if the program has changed them since.
  */
 export const addNode = pipeline(
+    (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], given?: KnownSettings) => [
+        requireRestoredKeys,
+        step(joinOrAdopt, plan, controllers, given),
+    ],
+);
+
+const joinOrAdopt = pipeline(
     (
         { kind }: HostOperation,
         { steps, verdict, resumes }: AddPlan,

@@ -18,6 +18,7 @@ import { stageBesideRunning } from "../stages/restore/binary";
 import { claimHost } from "../stages/restore/hosts";
 import type { Restoration } from "../stages/restore/restoration";
 import { requireResettable } from "../stages/service/reset-scope";
+import { restoredFiles } from "./files";
 import { type StackNode, restoreHosts } from "./hosts";
 import { refuseLocalSources } from "./sources";
 import { survey } from "./survey";
@@ -45,21 +46,27 @@ export interface RestorePreview {
 
 /** `show` receives the plan before the first change. A refusal is a `RefusedError`. */
 export async function restore(request: RestoreRequest, show: (preview: RestorePreview) => void): Promise<void> {
-    const { gone, k0sVersion, confirm } = request;
     const archive = await readArchive(request.from, request.passphrase);
-    const hosts = restoreHosts(request.nodes, request.on, archive, request.k0sBinary);
-    const settings = restoredSettings(archive, hosts.target.inputs);
+    await restoreArchive(archive, request, show).finally(() => archive.close());
+}
+
+async function restoreArchive(
+    read: Archive,
+    request: RestoreRequest,
+    show: (preview: RestorePreview) => void,
+): Promise<void> {
+    const { gone, k0sVersion, confirm } = request;
+    const { target, others } = restoreHosts(request.nodes, request.on, read, request.k0sBinary);
+    const settings = restoredSettings(read, target.inputs);
+    const { archived, given, required, keys } = await restoredFiles(read, target.inputs, settings.config);
+    const archive = { ...read, files: archived };
+    const hosts = { target: { ...target, inputs: { ...target.inputs, files: given } }, others };
+    const known = { gone, k0sVersion, flags: archive.flags, settings, keys };
     const { openHost, closeAll } = newHosts();
     const decide = async (outcome: string): Promise<RestorePlan> => {
         const plan =
             refuseRequest(request, archive) ??
-            planRestore({
-                ...(await survey(hosts, archive, openHost)),
-                gone,
-                k0sVersion,
-                flags: archive.flags,
-                settings,
-            });
+            planRestore({ ...(await survey(hosts, archive, required, openHost)), ...known });
         if (isRefusal(plan)) throw refusedRestore(plan, outcome);
         return plan;
     };

@@ -30,8 +30,9 @@ const QUORUM_MILLISECONDS = 10_000;
 export async function survey(
     hosts: RestoreHosts,
     archive: Archive,
+    requiredFiles: readonly string[],
     openHost: OpenHost,
-): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listening">> {
+): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listening" | "required">> {
     const backup = archive.facts;
     const queue = new Queue(PARALLEL_HOSTS);
     const inspect = (listed: ListedHost): Promise<SurveyedNode> =>
@@ -57,7 +58,10 @@ export async function survey(
         return results.includes("open") ? [address] : [];
     };
     const listening = await Promise.all(lostControllers({ backup, target, others }).flat().map(listens));
-    return { backup, target, others, listening: listening.flat() };
+    const required = await Promise.all(
+        requiredFiles.map(async (path) => ({ path, exists: await view.exists(path, commandDeadline()) })),
+    );
+    return { backup, target, others, listening: listening.flat(), required };
 }
 
 async function surveyHost(

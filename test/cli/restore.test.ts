@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { type Entry, pack, unpack } from "../../provider/adapters/backup/tar";
+import { type Entry, pack } from "../../provider/adapters/backup/tar";
 import { restoredFlags } from "../../provider/adapters/k0s/restored-flags";
 import { encryptWithPassphrase } from "../../provider/adapters/local/age";
 import { completeInputs } from "../../provider/inputs/check";
@@ -14,6 +13,7 @@ import { failFast } from "../world/sim/fail-fast";
 import { publishRelease } from "../world/sim/release";
 import { differences } from "../world/soak/convergence";
 import { etcdSnapshot } from "../world/support/etcd-snapshot";
+import { entriesOf } from "../world/support/unpack";
 import { type Ended, HostsFolder, pulumiMke } from "./command";
 
 const OLD = ["c1", "c2", "c3"];
@@ -49,10 +49,7 @@ describe("pulumi-mke restore", function () {
     }
 
     async function editArchive(edit: (entry: Entry) => Entry[]): Promise<void> {
-        writeFileSync(
-            archive,
-            Buffer.concat([...pack((await unpack([gunzipSync(readFileSync(archive))])).flatMap(edit))]),
-        );
+        writeFileSync(archive, Buffer.concat([...pack((await entriesOf(readFileSync(archive))).flatMap(edit))]));
     }
 
     beforeEach(async () => {

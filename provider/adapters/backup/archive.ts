@@ -1,21 +1,26 @@
 /** A backup archive on this machine: what `k0s backup` wrote, and the directory `pulumi-mke/` (backups.md, "Contents"). */
+import type { ReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { createGunzip } from "node:zlib";
-import { InputError, reasonOf } from "../../basics/errors";
+import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
 import { bagOf } from "../../model/bag";
 import type { BackupFacts, BackupManifest } from "../../model/restore";
 import { caFingerprint } from "../host/probe";
 import { argumentsIn } from "../k0s/unit-file";
 import { parseK0sYaml } from "../k0s/yaml";
-import { AGE_HEADER, decryptWithPassphrase } from "../local/age";
+import { KeyError } from "../local/age";
+import { bufferOf, type Bytes, type Chunked } from "./bytes";
+import { type ServedNames, staleCertificates } from "./certificates";
+import { tarIn, UnreadableArchive } from "./layers";
+import { normalized, SNAPSHOT, withReader } from "./layout";
+import { Scratch } from "./scratch";
 import { readSnapshot, withRevisionBump } from "./snapshot";
 import { type Entry, pack, unpack } from "./tar";
 
-const SNAPSHOT = "etcd-snapshot.db";
 const CONFIG = "k0s.yaml";
 const FILES = "pulumi-mke/files/";
+/** The upload is compressed faster, and so less tightly, than a backup. */
+const UPLOAD_GROWTH = 1.5;
 const REQUIRED = [SNAPSHOT, CONFIG, "pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/etcd/ca.crt", "pki/etcd/ca.key"];
 
 export interface Archive {
@@ -30,51 +35,50 @@ export interface Archive {
     readonly files: readonly Entry[];
     /** The image bundles, by their path below the data directory. */
     readonly bundles: readonly Entry[];
+    /** A file that `k0s restore` writes, by its path below the data directory. */
+    dataFile(path: string): Bytes | undefined;
     /** The input for `k0s restore`, which takes the member's peer address from the k0s.yaml in it. */
-    repack(config: string): Readable;
+    repack(config: string, names: ServedNames): Readable;
+    close(): void;
 }
 
-/** Reads and verifies the whole archive. */
+/** Reads and verifies the whole archive, and keeps its content in a temporary file until `close`. */
 export async function readArchive(path: string, passphrase: string | undefined): Promise<Archive> {
+    const scratch = new Scratch();
+    let file: ReadStream | undefined;
     try {
-        return archiveOf(await entriesIn(path, passphrase));
+        file = (await open(path)).createReadStream({ highWaterMark: 1 << 18 });
+        const entries = normalized(await extract(file, passphrase, scratch));
+        return { ...archiveOf(entries, file.bytesRead), close: () => scratch.close() };
     } catch (cause) {
+        scratch.close();
+        if (cause instanceof LocalFileError) throw cause;
         const what = `${path} cannot be restored: ${reasonOf(cause)}`;
         throw new InputError({ stage: "reading the backup", what, advice: "No host was contacted.", cause });
-    }
-}
-
-async function entriesIn(path: string, passphrase: string | undefined): Promise<Entry[]> {
-    const file = await open(path);
-    try {
-        const { buffer } = await file.read(Buffer.alloc(AGE_HEADER.length), 0, AGE_HEADER.length, 0);
-        const content = (): Readable => file.createReadStream({ start: 0, autoClose: false });
-        if (buffer.toString() !== AGE_HEADER) return await extract(content());
-        if (passphrase === undefined) throw new Error("it is encrypted, and PULUMI_MKE_BACKUP_PASSPHRASE is not set");
-        return await extract(await decryptWithPassphrase(content(), passphrase));
     } finally {
-        await file.close();
+        file?.destroy();
     }
 }
 
-async function extract(compressed: Readable): Promise<Entry[]> {
+async function extract(file: ReadStream, passphrase: string | undefined, scratch: Scratch): Promise<Entry[]> {
     try {
-        return await pipeline(compressed, createGunzip(), unpack);
+        return await unpack(await tarIn(file, passphrase), scratch);
     } catch (cause) {
+        const hasOtherCause = [UnreadableArchive, KeyError, LocalFileError].some((type) => cause instanceof type);
+        if (hasOtherCause || (cause instanceof Error && "syscall" in cause)) throw cause;
         throw new Error(`it is damaged, or not a backup (${reasonOf(cause)})`, { cause });
     }
 }
 
-function archiveOf(entries: readonly Entry[]): Archive {
+function archiveOf(entries: readonly Entry[], fileSize: number): Omit<Archive, "close"> {
     const byPath = new Map(entries.map((entry) => [entry.path, entry]));
-    const contentOf = (path: string): Buffer => byPath.get(path)?.content ?? Buffer.alloc(0);
+    const contentOf = (path: string): Buffer => bufferOf(byPath.get(path)?.content);
     const missing = REQUIRED.filter((path) => byPath.get(path)?.content === undefined);
     if (missing.length > 0) throw new Error(`it lacks ${missing.join(", ")}`);
-    if (entries.some(({ path }) => /^\/|(^|\/)\.\.(\/|$)/.test(path)))
-        throw new Error("it has a path outside its root");
 
     const textOf = (path: string): string => contentOf(path).toString();
-    const { k0sVersions, dynamicConfig, ...snapshot } = readSnapshot(contentOf(SNAPSHOT));
+    const database = byPath.get(SNAPSHOT)?.content ?? Buffer.alloc(0);
+    const { k0sVersions, dynamicConfig, revision, ...snapshot } = readSnapshot(database);
     const manifest = manifestIn(textOf("pulumi-mke/manifest.json"));
     const clusterId = snapshot.clusterId ?? manifest?.clusterId;
     if (clusterId === undefined) throw new Error("it has no manifest, and its kube-system namespace cannot be read");
@@ -86,31 +90,44 @@ function archiveOf(entries: readonly Entry[]): Archive {
         argumentsIn(textOf("pulumi-mke/k0scontroller.service"), "systemd") ??
         argumentsIn(textOf("pulumi-mke/k0scontroller"), "openrc");
     const below = (prefix: string): Entry[] => entries.filter(({ path }) => path.startsWith(prefix));
+    const config = parsed(CONFIG, () => parseK0sYaml(textOf(CONFIG)));
+    const restored = entries.filter(({ path }) => !/^(pulumi-mke|images)(\/|$)/.test(path));
+    const bundles = below("images/").filter(({ content }) => content !== undefined);
+    const upload = Math.min(sizeOf(restored), UPLOAD_GROWTH * fileSize);
     return {
         facts: {
             ...snapshot,
             clusterId,
             caFingerprint: fingerprint,
+            sizes: { database: database.length, bundles: sizeOf(bundles), upload },
             takenAt: byPath.get(SNAPSHOT)?.modified.getTime() ?? 0,
             k0sVersion: manifest?.k0sVersion ?? (k0sVersions.length === 1 ? k0sVersions[0] : undefined),
             omittedBundles: textOf("pulumi-mke/image-bundles").match(/(?<=^\S+ \S+ \S+ ).+$/gm) ?? [],
         },
-        config: parsed(CONFIG, () => parseK0sYaml(textOf(CONFIG))),
+        config,
         dynamicConfig,
         flags: args?.slice(1) ?? [],
-        files: below(FILES).map((entry) => ({ ...entry, path: `/${entry.path.slice(FILES.length)}` })),
-        bundles: below("images/").filter(({ content }) => content !== undefined),
-        repack(config) {
-            const replaced = new Map([
-                [CONFIG, Buffer.from(config)],
-                [SNAPSHOT, withRevisionBump(contentOf(SNAPSHOT))],
+        files: below(FILES).map((entry) =>
+            withReader({ ...entry, path: `/${entry.path.slice(FILES.length)}` }, config),
+        ),
+        bundles,
+        dataFile: (path) => restored.find((entry) => entry.path === path)?.content,
+        repack(restoredConfig, names) {
+            const replaced = new Map<string, Bytes | Chunked>([
+                [CONFIG, Buffer.from(restoredConfig)],
+                [SNAPSHOT, withRevisionBump(database, { revision })],
             ]);
-            const kept = entries.filter(({ path }) => !/^(pulumi-mke|images)(\/|$)/.test(path));
+            const stale = staleCertificates(contentOf, names);
+            const kept = restored.filter(({ path }) => !stale.includes(path));
             return Readable.from(
                 pack(kept.map((entry) => ({ ...entry, content: replaced.get(entry.path) ?? entry.content }))),
             );
         },
     };
+}
+
+function sizeOf(entries: readonly Entry[]): number {
+    return entries.reduce((sum, { content }) => sum + (content?.length ?? 0), 0);
 }
 
 function manifestIn(text: string): BackupManifest | undefined {

@@ -1,4 +1,5 @@
 /** The parts of bbolt's file format (version 2, little-endian) that are needed to read an etcd snapshot and to replace one bucket. */
+import { type Bytes, type Chunked, chunksBefore } from "./bytes";
 
 const MAGIC = 0xed0cdaed;
 const HEADER = 16;
@@ -6,66 +7,105 @@ const ELEMENT = 16;
 const BRANCH = 1;
 const LEAF = 2;
 /** Offsets in a meta page. */
-const META = { magic: 16, pageSize: 24, root: 32, pages: 56, transaction: 64, checksum: 72 } as const;
+const META = { magic: 16, pageSize: 24, root: 32, pages: 56, transaction: 64, checksum: 72, end: 80 } as const;
 
 export type Pair = readonly [key: Buffer, value: Buffer];
 
-/** Methods throw if the file is not a database. The buffers that they return are views of the file. */
+/** A page with its overflow pages, or the inline page of a small bucket, and its offset in the file. */
+interface Page {
+    readonly bytes: Buffer;
+    readonly offset: number;
+}
+
+/** Methods throw if the file is not a database. Only the pages that are being walked are in memory. */
 export class Bolt {
     private readonly pageSize: number;
-    /** Offset of the newer of the two meta pages. */
-    private readonly meta: number;
+    /** The newer of the two meta pages. */
+    private readonly meta: Page;
 
-    constructor(private readonly file: Buffer) {
-        if (file.readUInt32LE(META.magic) !== MAGIC) throw new Error("not a bbolt database");
-        this.pageSize = file.readUInt32LE(META.pageSize);
-        const transactionAt = (page: number): bigint => file.readBigUInt64LE(page + META.transaction);
-        this.meta = transactionAt(this.pageSize) > transactionAt(0) ? this.pageSize : 0;
+    constructor(private readonly file: Bytes) {
+        const metaAt = (offset: number): Page => ({ bytes: file.subarray(offset, offset + META.end), offset });
+        const first = metaAt(0);
+        if (first.bytes.readUInt32LE(META.magic) !== MAGIC) throw new Error("not a bbolt database");
+        this.pageSize = first.bytes.readUInt32LE(META.pageSize);
+        const second = metaAt(this.pageSize);
+        const transactionOf = ({ bytes }: Page): bigint => bytes.readBigUInt64LE(META.transaction);
+        this.meta = transactionOf(second) > transactionOf(first) ? second : first;
     }
 
     /** The content of a top-level bucket, in key order. */
     *pairs(bucket: string): Generator<Pair> {
-        const header = this.headerOf(bucket);
-        const root = header.readBigUInt64LE(0);
+        const { bytes, offset } = this.headerOf(bucket);
+        const root = bytes.readBigUInt64LE(0);
         // A small bucket has no page of its own.
-        yield* this.walk(root === 0n ? header.subarray(HEADER) : this.page(root));
+        const page = root === 0n ? { bytes: bytes.subarray(HEADER), offset: offset + HEADER } : this.page(root);
+        for (const [key, value] of this.walk(page)) yield [key, value.bytes];
     }
 
-    /** A copy of the file in which the bucket has this content. It is appended, so no page that is in use moves. */
-    withBucket(bucket: string, pairs: readonly Pair[]): Buffer {
-        const { file, meta, pageSize } = this;
-        const next = file.readBigUInt64LE(meta + META.pages);
+    /** The file with this content in the bucket. It is appended, so no page that is in use moves. */
+    withBucket(bucket: string, pairs: readonly Pair[]): Chunked {
+        const { file, pageSize } = this;
+        const meta = Buffer.from(this.meta.bytes);
+        const next = meta.readBigUInt64LE(META.pages);
         const leaf = leafPage(pairs, next, pageSize);
-        const copy = Buffer.concat([file.subarray(0, Number(next) * pageSize), leaf]);
-        new Bolt(copy).headerOf(bucket).writeBigUInt64LE(next, 0);
-        copy.writeBigUInt64LE(next + BigInt(leaf.length / pageSize), meta + META.pages);
-        copy.writeBigUInt64LE(fnv1a(copy.subarray(meta + HEADER, meta + META.checksum)), meta + META.checksum);
-        return copy;
+        meta.writeBigUInt64LE(next + BigInt(leaf.length / pageSize), META.pages);
+        meta.writeBigUInt64LE(fnv1a(meta.subarray(HEADER, META.checksum)), META.checksum);
+        const root = Buffer.alloc(8);
+        root.writeBigUInt64LE(next);
+        const patches: Page[] = [
+            { bytes: meta, offset: this.meta.offset },
+            { bytes: root, offset: this.headerOf(bucket).offset },
+        ];
+        const used = Number(next) * pageSize;
+        return {
+            length: used + leaf.length,
+            *chunks() {
+                let offset = 0;
+                for (const bytes of chunksBefore(file, used)) {
+                    yield patches.reduce((chunk, patch) => patched(chunk, patch.bytes, patch.offset - offset), bytes);
+                    offset += bytes.length;
+                }
+                yield leaf;
+            },
+        };
     }
 
-    private headerOf(bucket: string): Buffer {
-        const root = this.page(this.file.readBigUInt64LE(this.meta + META.root));
+    private headerOf(bucket: string): Page {
+        const root = this.page(this.meta.bytes.readBigUInt64LE(META.root));
         for (const [name, header] of this.walk(root)) if (name.toString() === bucket) return header;
         throw new Error(`the database has no bucket ${bucket}`);
     }
 
-    private page(id: bigint): Buffer {
-        return this.file.subarray(Number(id) * this.pageSize);
+    private page(id: bigint): Page {
+        const { file, pageSize } = this;
+        const offset = Number(id) * pageSize;
+        const first = file.subarray(offset, offset + pageSize);
+        const overflow = first.readUInt32LE(12);
+        return { bytes: overflow === 0 ? first : file.subarray(offset, offset + (overflow + 1) * pageSize), offset };
     }
 
-    private *walk(page: Buffer): Generator<Pair> {
-        const isBranch = page.readUInt16LE(8) === BRANCH;
-        const end = HEADER + page.readUInt16LE(10) * ELEMENT;
+    private *walk({ bytes, offset }: Page): Generator<readonly [key: Buffer, value: Page]> {
+        const isBranch = bytes.readUInt16LE(8) === BRANCH;
+        const end = HEADER + bytes.readUInt16LE(10) * ELEMENT;
         for (let at = HEADER; at < end; at += ELEMENT) {
             if (isBranch) {
-                yield* this.walk(this.page(page.readBigUInt64LE(at + 8)));
+                yield* this.walk(this.page(bytes.readBigUInt64LE(at + 8)));
             } else {
-                const key = at + page.readUInt32LE(at + 4);
-                const value = key + page.readUInt32LE(at + 8);
-                yield [page.subarray(key, value), page.subarray(value, value + page.readUInt32LE(at + 12))];
+                const key = at + bytes.readUInt32LE(at + 4);
+                const value = key + bytes.readUInt32LE(at + 8);
+                const content = bytes.subarray(value, value + bytes.readUInt32LE(at + 12));
+                yield [bytes.subarray(key, value), { bytes: content, offset: offset + value }];
             }
         }
     }
+}
+
+/** `at` is relative to the chunk; the patch may lie partly or entirely outside it. */
+function patched(chunk: Buffer, patch: Buffer, at: number): Buffer {
+    if (at >= chunk.length || at + patch.length <= 0) return chunk;
+    const copy = Buffer.from(chunk);
+    patch.copy(copy, Math.max(0, at), Math.max(0, -at));
+    return copy;
 }
 
 /** A leaf with as many overflow pages as its content needs. */

@@ -2,8 +2,10 @@
 import { createHash } from "node:crypto";
 import { normalAddress } from "../../model/addresses";
 import { bagOf, textOf } from "../../model/bag";
-import type { BackedUpMember } from "../../model/restore";
+import type { BackedUpMember, SecretSample } from "../../model/restore";
+import { keyOfStored } from "../k0s/encryption";
 import { Bolt, type Pair } from "./bolt";
+import { type Bytes, type Chunked, chunksBefore } from "./bytes";
 
 const CHECKSUM = 32;
 /** Main revision, `_`, sub-revision. The key of a deletion has one more byte. */
@@ -14,6 +16,9 @@ const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 
 const KUBE_SYSTEM = "/registry/namespaces/kube-system";
 const CONTROL_NODES = "/registry/autopilot.k0sproject.io/controlnodes/";
+const SECRETS = "/registry/secrets/";
+/** Bytes of an encrypted value that hold the name of its key. */
+const ENCRYPTION_PREFIX = 300;
 const NODES = "/registry/minions/";
 const DYNAMIC_CONFIG = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
 const MKE_CRD = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com";
@@ -21,36 +26,39 @@ const MKE_CRD = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkecon
 export interface SnapshotFacts {
     /** Hexadecimal SHA-256. */
     readonly id: string;
+    /** Of the last write or compaction. */
+    readonly revision: bigint;
     /** undefined if namespaces are encrypted at rest. */
     readonly clusterId: string | undefined;
     /** The distinct versions that the controllers had reported. */
     readonly k0sVersions: readonly string[];
     readonly members: readonly BackedUpMember[];
     readonly nodeNames: readonly string[];
+    readonly secrets: readonly SecretSample[];
     /** k0s's ClusterConfig object; undefined if it is absent or encrypted. */
     readonly dynamicConfig: unknown;
     readonly mke: boolean;
 }
 
 /** Throws if the snapshot is damaged. */
-export function readSnapshot(snapshot: Buffer): SnapshotFacts {
-    const checksum = snapshot.subarray(-CHECKSUM);
-    if (!sha256(databaseOf(snapshot)).equals(checksum)) throw new Error("the etcd snapshot fails its checksum");
-    const bolt = new Bolt(databaseOf(snapshot));
-    const objects = latest(
-        bolt,
-        (key) =>
-            [KUBE_SYSTEM, MKE_CRD, DYNAMIC_CONFIG].includes(key) ||
-            key.startsWith(CONTROL_NODES) ||
-            key.startsWith(NODES),
-    );
-    const versions = [...objects].flatMap(([key, value]) => (key.startsWith(CONTROL_NODES) ? versionIn(value) : []));
+export function readSnapshot(snapshot: Bytes): SnapshotFacts {
+    const size = Math.max(0, snapshot.length - CHECKSUM);
+    const checksum = snapshot.subarray(size, snapshot.length);
+    const hash = createHash("sha256");
+    for (const chunk of chunksBefore(snapshot, size)) hash.update(chunk);
+    if (!hash.digest().equals(checksum)) throw new Error("the etcd snapshot fails its checksum");
+    const bolt = new Bolt(snapshot);
+    const { objects, revision } = scan(bolt);
+    const below = (prefix: string): [string, Buffer][] =>
+        [...objects].filter(([key]) => key.startsWith(prefix)).map(([key, value]) => [key.slice(prefix.length), value]);
     return {
         id: checksum.toString("hex"),
+        revision,
         clusterId: uidOf(objects.get(KUBE_SYSTEM)),
-        k0sVersions: [...new Set(versions)],
+        k0sVersions: [...new Set(below(CONTROL_NODES).flatMap(([, value]) => versionIn(value)))],
         members: [...bolt.pairs("members")].map(memberOf),
-        nodeNames: [...objects.keys()].filter((key) => key.startsWith(NODES)).map((key) => key.slice(NODES.length)),
+        nodeNames: below(NODES).map(([name]) => name),
+        secrets: samplesOf(below(SECRETS)),
         dynamicConfig: customObjectIn(objects.get(DYNAMIC_CONFIG)),
         mke: objects.has(MKE_CRD),
     };
@@ -61,45 +69,66 @@ export function readSnapshot(snapshot: Buffer): SnapshotFacts {
  * compaction if that is ahead of all keys, so a client that watches from a revision of the old cluster is told to list again.
  * Otherwise it would keep its stale cache and miss every change up to that revision (etcd-io/etcd#16028).
  */
-export function withRevisionBump(snapshot: Buffer): Buffer {
-    const bolt = new Bolt(databaseOf(snapshot));
-    const meta = [...bolt.pairs("meta")];
-    const isCompaction = ([key]: Pair): boolean => COMPACTION_KEYS.includes(key.toString());
-    let newest = 0n;
-    const note = (revision: Buffer): void => {
-        if (revision.readBigUInt64BE(0) > newest) newest = revision.readBigUInt64BE(0);
-    };
-    for (const [revision] of bolt.pairs("key")) note(revision);
-    for (const [, revision] of meta.filter(isCompaction)) note(revision);
-
+export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFacts, "revision">): Chunked {
+    const bolt = new Bolt(snapshot);
     const bumped = Buffer.alloc(REVISION);
-    bumped.writeBigUInt64BE(newest + REVISION_BUMP);
+    bumped.writeBigUInt64BE(revision + REVISION_BUMP);
     bumped.write("_", 8);
-    const compactions = COMPACTION_KEYS.map((key): Pair => [Buffer.from(key), bumped]);
-    const database = bolt.withBucket("meta", [...meta.filter((pair) => !isCompaction(pair)), ...compactions]);
-    return Buffer.concat([database, sha256(database)]);
+    const database = bolt.withBucket("meta", [
+        ...[...bolt.pairs("meta")].filter((pair) => !isCompaction(pair)),
+        ...COMPACTION_KEYS.map((key): Pair => [Buffer.from(key), bumped]),
+    ]);
+    return {
+        length: database.length + CHECKSUM,
+        *chunks() {
+            const hash = createHash("sha256");
+            for (const chunk of database.chunks()) {
+                hash.update(chunk);
+                yield chunk;
+            }
+            yield hash.digest();
+        },
+    };
 }
 
-function databaseOf(snapshot: Buffer): Buffer {
-    return snapshot.subarray(0, -CHECKSUM);
+function isCompaction([key]: Pair): boolean {
+    return COMPACTION_KEYS.includes(key.toString());
 }
 
-function sha256(bytes: Buffer): Buffer {
-    const hash = createHash("sha256");
-    // One update is limited to 2 GiB.
-    for (let at = 0; at < bytes.length; at += 2 ** 30) hash.update(bytes.subarray(at, at + 2 ** 30));
-    return hash.digest();
-}
-
-/** The current values of the wanted keys. Each entry of the bucket is one revision, as an `mvccpb.KeyValue`. */
-function latest(bolt: Bolt, isWanted: (key: string) => boolean): Map<string, Buffer> {
-    const values = new Map<string, Buffer>();
-    for (const [revision, entry] of bolt.pairs("key")) {
+/** The current values of the keys that matter, and the newest revision. Each entry of the bucket is one revision, as an `mvccpb.KeyValue`. */
+function scan(bolt: Bolt): { objects: Map<string, Buffer>; revision: bigint } {
+    const objects = new Map<string, Buffer>();
+    let revision = 0n;
+    const note = (found: Buffer): void => {
+        if (found.readBigUInt64BE(0) > revision) revision = found.readBigUInt64BE(0);
+    };
+    for (const [written, entry] of bolt.pairs("key")) {
+        note(written);
         const key = field(entry, 1).toString();
-        if (revision.length > REVISION) values.delete(key);
-        else if (isWanted(key)) values.set(key, field(entry, 5));
+        const kept = bytesToKeep(key);
+        if (written.length > REVISION) objects.delete(key);
+        // Copied, because a view would keep its whole page in memory.
+        else if (kept !== undefined) objects.set(key, Buffer.from(field(entry, 5).subarray(0, kept)));
     }
-    return values;
+    for (const [, compacted] of [...bolt.pairs("meta")].filter(isCompaction)) note(compacted);
+    return { objects, revision };
+}
+
+function bytesToKeep(key: string): number | undefined {
+    if (key === KUBE_SYSTEM || key === DYNAMIC_CONFIG || key.startsWith(CONTROL_NODES)) return Infinity;
+    if (key === MKE_CRD || key.startsWith(NODES)) return 0;
+    return key.startsWith(SECRETS) ? ENCRYPTION_PREFIX : undefined;
+}
+
+/** Bootstrap tokens come last, because the restored cluster deletes those that have expired. */
+function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
+    const samples = new Map<string, SecretSample>();
+    for (const [path, value] of secrets) {
+        const [namespace = "", name = ""] = path.split("/");
+        const key = keyOfStored(value);
+        if (samples.get(key)?.name.startsWith("bootstrap-token-") ?? true) samples.set(key, { namespace, name, key });
+    }
+    return [...samples.values()];
 }
 
 /** Built-in objects are stored as `k8s\0` and a `runtime.Unknown`; the path is its `raw`, `metadata` and `uid`. */

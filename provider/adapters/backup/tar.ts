@@ -1,11 +1,10 @@
-/** Tar archives in memory, so that the keys in a backup never reach the local disk unencrypted. */
 import { gzipSync } from "node:zlib";
 import { Header, Parser, Pax } from "tar";
+import { type Bytes, type Chunked, chunksOf } from "./bytes";
 
 const BLOCK = 512;
-const CHUNK = 1 << 20;
 
-export interface Entry {
+export interface Entry<Content = Bytes> {
     /** Relative, without a trailing slash. */
     readonly path: string;
     readonly mode: number;
@@ -14,21 +13,22 @@ export interface Entry {
     readonly group: string;
     readonly modified: Date;
     /** undefined for a directory. */
-    readonly content: Buffer | undefined;
+    readonly content: Content | undefined;
+}
+
+/** Keeps the content of unpacked files. Each file is appended completely before the next is allocated. */
+export interface Store {
+    allocate(length: number): { readonly content: Bytes; readonly append: (chunk: Buffer) => void };
 }
 
 /** The files and directories of an uncompressed archive, in order. `k0s restore` ignores other entries too. */
-export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<Entry[]> {
+export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, store: Store): Promise<Entry[]> {
     const entries: Entry[] = [];
     const parser = new Parser({
         strict: true,
         onReadEntry(entry) {
-            const content = entry.type === "File" ? Buffer.alloc(entry.size) : undefined;
-            let filled = 0;
-            entry.on(
-                "data",
-                (chunk: Buffer) => void (filled += content === undefined ? 0 : chunk.copy(content, filled)),
-            );
+            const { content, append = () => undefined } = entry.type === "File" ? store.allocate(entry.size) : {};
+            entry.on("data", append);
             if (content === undefined && entry.type !== "Directory") return;
             entries.push({
                 path: entry.path.replace(/\/$/, ""),
@@ -50,7 +50,7 @@ export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): 
 }
 
 /** A gzipped archive. Each chunk is a gzip member, as the two parts of a backup are. */
-export function* pack(entries: readonly Entry[]): Generator<Buffer> {
+export function* pack(entries: readonly Entry<Bytes | Chunked>[]): Generator<Buffer> {
     for (const { path, mode, user, group, modified, content } of entries) {
         const size = content?.length ?? 0;
         const type = content === undefined ? "Directory" : "File";
@@ -68,12 +68,8 @@ export function* pack(entries: readonly Entry[]): Generator<Buffer> {
         const block = Buffer.alloc(BLOCK);
         const extended = header.encode(block) ? [new Pax({ path, size }).encode()] : [];
         const padding = Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
-        for (const chunk of [...extended, block, ...chunksOf(content ?? Buffer.alloc(0)), padding])
-            yield gzipSync(chunk, { level: 1 });
+        for (const part of [extended, [block], content === undefined ? [] : chunksOf(content), [padding]])
+            for (const chunk of part) yield gzipSync(chunk, { level: 1 });
     }
     yield gzipSync(Buffer.alloc(2 * BLOCK));
-}
-
-export function* chunksOf(content: Buffer): Generator<Buffer> {
-    for (let at = 0; at < content.length; at += CHUNK) yield content.subarray(at, at + CHUNK);
 }

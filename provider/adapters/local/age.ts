@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { Readable } from "node:stream";
-import type { ReadableStream } from "node:stream/web";
+import { ReadableStream } from "node:stream/web";
 import { promisify } from "node:util";
 
 /** As `age` has it: a second of work and 256 MiB for each guess. */
@@ -11,6 +11,10 @@ const BLOCK_SIZE = 8;
 const MAX_WORK_FACTOR = 22;
 
 export const AGE_HEADER = "age-encryption.org/v1\n";
+export const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
+
+/** The file cannot be decrypted with this passphrase; it may well be intact. */
+export class KeyError extends Error {}
 
 const deriveKey = promisify(
     (
@@ -40,24 +44,42 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
     });
     // A stream that failed meanwhile would be taken for an empty one.
     if (content.destroyed) throw content.errored ?? new Error("the content ended early");
-    const encrypted = await encrypter.encrypt(Readable.toWeb(content) as globalThis.ReadableStream<Uint8Array>);
+    const encrypted = await encrypter.encrypt(pulled(content));
     return Readable.fromWeb(encrypted as ReadableStream);
 }
 
 /** The reverse. Fails on a wrong passphrase; the stream fails if the content is damaged or incomplete. */
-export async function decryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
+export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, passphrase: string): Promise<Readable> {
     const { Decrypter } = await import("age-encryption");
     const decrypter = new Decrypter();
     decrypter.addIdentity({
         async unwrapFileKey([stanza]: readonly { readonly args: readonly string[]; readonly body: Uint8Array }[]) {
             const [type, salt = "", factor = ""] = stanza?.args ?? [];
             if (stanza === undefined || type !== "scrypt" || !(Number(factor) <= MAX_WORK_FACTOR))
-                throw new Error("it is not encrypted with a passphrase");
+                throw new KeyError("it is not encrypted with a passphrase");
             return unseal(await keyFrom(passphrase, Buffer.from(salt, "base64"), Number(factor)), stanza.body);
         },
     });
-    const decrypted = await decrypter.decrypt(Readable.toWeb(content) as globalThis.ReadableStream<Uint8Array>);
+    const decrypted = await decrypter.decrypt(pulled(content));
     return Readable.fromWeb(decrypted as ReadableStream);
+}
+
+/** Decodes the output of `age --armor`. The library's decoder needs the whole file as one string. */
+export async function* withoutArmor(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let rest = "";
+    const decode = (lines: string): Buffer => Buffer.from(lines.replace(/-----.*|\s/g, ""), "base64");
+    for await (const chunk of content) {
+        const text = rest + chunk.toString("latin1");
+        const end = text.lastIndexOf("\n") + 1;
+        rest = text.slice(end);
+        yield decode(text.slice(0, end));
+    }
+    yield decode(rest);
+}
+
+/** `Readable.toWeb` of Node.js 20 counts its buffer in chunks instead of bytes, and so reads gigabytes ahead. */
+function pulled(content: AsyncIterable<Buffer>): globalThis.ReadableStream<Uint8Array> {
+    return ReadableStream.from(content) as globalThis.ReadableStream<Uint8Array>;
 }
 
 /** C2SP age.md, "scrypt recipient stanza". */
@@ -79,7 +101,7 @@ function unseal(key: Buffer, sealed: Uint8Array): Uint8Array {
         cipher.setAuthTag(sealed.subarray(-16));
         return new Uint8Array(Buffer.concat([cipher.update(sealed.subarray(0, -16)), cipher.final()]));
     } catch {
-        throw new Error("the passphrase is wrong");
+        throw new KeyError("the passphrase is wrong");
     }
 }
 

@@ -1,9 +1,15 @@
 import { createReadStream } from "node:fs";
-import { access, constants, stat } from "node:fs/promises";
+import { access, constants, readFile, stat } from "node:fs/promises";
+import type { HostFile } from "../../model/inputs";
 
 export async function requireReadable(path: string): Promise<void> {
     await access(path, constants.R_OK);
     if (!(await stat(path)).isFile()) throw new Error("it is not a file");
+}
+
+/** For small files only. */
+export async function textOfFile({ content = "", source }: HostFile): Promise<string> {
+    return source === undefined ? content : readFile(source, "utf8");
 }
 
 export async function fileContains(path: string, text: string): Promise<boolean> {

@@ -9,6 +9,7 @@ import { holdsK0s } from "./bootstrap";
 import { refuseUnfitHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
+import { keyWarnings, readableSecrets, refuseDisk, refuseKeys, refuseMissingFiles } from "./restore-content";
 import { isOfCluster, isProbed, isResumed, lostControllers, survivors } from "./restore-hosts";
 import { refuseServing, refuseUnfenceable, refuseUnfenced, survivorWarnings } from "./restore-quorum";
 import type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
@@ -27,7 +28,10 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         refuseUnfenceable(situation) ??
         refuseUnfenced(situation) ??
         [target, ...others].map(({ host }) => checkGuards({ host })).find((one) => one !== undefined) ??
-        refuseUnfit(situation, version ?? "");
+        refuseUnfit(situation, version ?? "") ??
+        refuseDisk(situation) ??
+        refuseMissingFiles(situation) ??
+        refuseKeys(situation);
     if (refusal !== undefined) return refusal;
     const peer = peerAddressOf(target.host, target.inputs);
     if (!peer.ok) return { ...refuse(peer.why, []), advice: "List the host in the file, with its `privateAddress`." };
@@ -45,11 +49,13 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         nodeName: nodeNameOf(target.host, target.inputs),
         peerAddress: peer.address,
         settings,
+        secrets: readableSecrets(situation),
         fence: survivors(situation),
         ...workers,
         lost: [...lost, ...unknown.map((address) => [address])],
         warnings: [
             ...survivorWarnings(situation),
+            ...keyWarnings(situation),
             ...workerWarnings(situation, workers),
             ...unknown.map(
                 (address) =>

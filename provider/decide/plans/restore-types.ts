@@ -1,6 +1,7 @@
+import type { EncryptionKeys } from "../../model/encryption";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { BackupFacts, RestoredSettings } from "../../model/restore";
+import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/restore";
 
 /** `quorum`: it served a linearizable request. `no-quorum`: it reported no leader, or its port is closed. Otherwise, why it is unknown. */
 export type EtcdState = "quorum" | "no-quorum" | { readonly unknown: string };
@@ -34,6 +35,18 @@ export interface RestoreSituation {
     /** The flags of the backed-up controller. */
     readonly flags: readonly string[];
     readonly settings: RestoredSettings;
+    readonly keys: KeySource | undefined;
+    /** Files that k0s.yaml requires and that neither the backup nor the inputs provide, and whether the target has each. */
+    readonly required: readonly { readonly path: string; readonly exists: boolean }[];
+}
+
+/** The EncryptionConfiguration of the restored controller: the backup's if it has one, otherwise that of the inputs. */
+export interface KeySource {
+    readonly path: string;
+    readonly backup: EncryptionKeys | undefined;
+    readonly inputs: EncryptionKeys | undefined;
+    /** The inputs have another file at this path, which is not used. */
+    readonly isOverridden: boolean;
 }
 
 export interface WorkerPlan {
@@ -58,6 +71,8 @@ export interface RestorePlan extends WorkerPlan {
     /** Surviving controllers, which may include the target. */
     readonly fence: readonly ProbedNode[];
     readonly settings: RestoredSettings;
+    /** The Secrets to read from the restored cluster. */
+    readonly secrets: readonly SecretSample[];
     /** For each controller or worker that is gone for good, its addresses. */
     readonly lost: readonly (readonly string[])[];
     readonly warnings: readonly string[];

@@ -1,7 +1,9 @@
 /** The stages of a restore that change the hosts of controllers. */
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
-import { chunksOf, type Entry } from "../../adapters/backup/tar";
+import { setImmediate } from "node:timers/promises";
+import { chunksOf } from "../../adapters/backup/bytes";
+import type { Entry } from "../../adapters/backup/tar";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { restoredFlags } from "../../adapters/k0s/restored-flags";
 import type { Deadline } from "../../basics/deadline";
@@ -10,7 +12,7 @@ import { counted } from "../../basics/text";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { formerAddresses } from "../../decide/plans/plan-restore";
 import { normalAddress, shareAddress } from "../../model/addresses";
-import { PRESERVE_DIRECTORY } from "../../model/own-entries";
+import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../model/own-entries";
 import { CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
 import { directoriesAbove, isOurs } from "../files/copy-files";
 import type { Machine } from "../operation";
@@ -21,7 +23,8 @@ import { COMMAND_SECONDS } from "../timing";
 import type { Restoration } from "./restoration";
 
 const CHECKING = "checking the backup's files";
-const UPLOAD_DIRECTORY = "/var/lib/pulumi-mke/restoring";
+/** In the data directory, whose disk is sized for the database and was checked by the plan. */
+const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
 
 /** Tells later restores, and one that runs at the same time, about this one. */
 export const claimHost = stage(
@@ -71,10 +74,21 @@ export const releaseHost = stage(
 export const unpackBackup = milestone(
     "restoring the backup",
     ({ timeouts }) => timeouts.backup,
-    async ({ target, inputs, archive }: Restoration, deadline: Deadline) => {
+    async ({ target, inputs, archive, plan, peerAddress }: Restoration, deadline: Deadline) => {
         const config = (await target.readFile(CONFIG_PATH, deadline))?.toString() ?? "";
-        const file = { path: `${UPLOAD_DIRECTORY}/backup.tar.gz`, mode: 0o600, user: "0", group: "0", isNew: false };
-        await target.putFile(file, archive.repack(config), {}, deadline);
+        const file = {
+            path: `${inputs.dataDir}/${UPLOAD_DIRECTORY}/backup.tar.gz`,
+            mode: 0o600,
+            user: "0",
+            group: "0",
+            isNew: false,
+        };
+        await target.putFile(
+            file,
+            archive.repack(config, { peerAddress, externalHost: plan.settings.externalHost }),
+            {},
+            deadline,
+        );
         await target.restore(
             { k0sPath: inputs.k0s.installPath, dataDir: inputs.dataDir, archive: file.path },
             deadline,
@@ -99,7 +113,11 @@ async function missingFiles(restoration: Restoration, deadline: Deadline): Promi
                   files.map(({ path }) => path),
                   deadline,
               );
-    const missing = files.filter((file, index) => found[index]?.sha256 !== sha256Of(file));
+    const missing: Entry[] = [];
+    for (const [index, file] of files.entries()) {
+        const sum = found[index]?.sha256;
+        if (sum === undefined || sum !== (await sha256Of(file))) missing.push(file);
+    }
     const occupied = missing.filter(
         (file) => found[files.indexOf(file)]?.kind !== "absent" && !isOurs(restoration, file.path),
     );
@@ -112,8 +130,11 @@ async function missingFiles(restoration: Restoration, deadline: Deadline): Promi
     });
 }
 
-function sha256Of({ content = Buffer.alloc(0) }: Entry): string {
-    return [...chunksOf(content)].reduce((hash, chunk) => hash.update(chunk), createHash("sha256")).digest("hex");
+/** A bundle may have gigabytes, so this lets the SSH connections send their keepalives. */
+async function sha256Of({ content = Buffer.alloc(0) }: Entry): Promise<string> {
+    const hash = createHash("sha256");
+    for (const chunk of chunksOf(content)) await setImmediate(hash.update(chunk));
+    return hash.digest("hex");
 }
 
 export const checkArchivedFiles = stage(

@@ -25,7 +25,12 @@ describe("an etcd snapshot", () => {
             ["/registry/minions/w1", undefined],
             ["/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s", '{"spec":{}}'],
         ] as const;
-        const { id: _, ...facts } = readSnapshot(etcdSnapshot({ clusterId: "uid", members, keys }));
+        const {
+            id: _,
+            revision: _revision,
+            secrets: _secrets,
+            ...facts
+        } = readSnapshot(etcdSnapshot({ clusterId: "uid", members, keys }));
         const expected = [{ id: "ab", name: "c1", address: "fd00::1" }];
         assert.deepEqual(facts, {
             clusterId: "uid",
@@ -92,7 +97,8 @@ describe("a snapshot of a real etcd", function () {
                 [["v1.36.3+k0s.2"], ["c1 127.0.0.1"]],
             );
 
-            const bumped = withRevisionBump(readFileSync(path));
+            const saved = readFileSync(path);
+            const bumped = Buffer.concat([...withRevisionBump(saved, readSnapshot(saved)).chunks()]);
             assert.deepEqual(readSnapshot(bumped).members, members);
             await etcd?.stop();
             writeFileSync(join(folder.path, "data/member/snap/db"), bumped.subarray(0, -32));

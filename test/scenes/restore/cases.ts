@@ -5,6 +5,7 @@ import { k0sProgram, versionOfProgram } from "../../world/sim/model/k0s-program"
 import { publishRelease } from "../../world/sim/release";
 import { differences } from "../../world/soak/convergence";
 import type { Site, SiteProgram } from "../../world/soak/site";
+import { KEY_CASES } from "./key-cases";
 import type { Recovery, RestoreCase } from "./recovery";
 
 const THREE = ["c1", "c2", "c3"];
@@ -128,4 +129,19 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             assert.match(sim.find("w1").files.text("/var/lib/k0s/kubelet.conf") ?? "", /https:\/\/10.91.0.12:6443/);
         },
     },
+    {
+        title: "is refused if the target's disk is too small",
+        async play(site, recovery) {
+            await site.up(["c1"]);
+            recovery.fetchBackup();
+            site.sim.find("c1").powerOff();
+            site.sim.host("c7", { address: "10.91.0.17", diskFreeMiB: 400 });
+            const attempt = { hosts: ["c7"], on: "c7", gone: ["c1"], controllers: { preflight: { minDiskMiB: 1 } } };
+            await recovery.assertRefused(
+                attempt,
+                /needs 513 MiB in \/var\/lib\/k0s on 10.91.0.17, and 400 MiB are free/,
+            );
+        },
+    },
+    ...KEY_CASES,
 ];

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { pack } from "../../../provider/adapters/backup/tar";
 import { messageOf } from "../../../provider/basics/errors";
 import { subjectOf } from "../../../provider/inspect/inspection";
 import type { Bag } from "../../../provider/model/bag";
 import { restore } from "../../../provider/restore";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { HostsFolder } from "../../cli/command";
+import { failFast } from "../../world/sim/fail-fast";
 import type { Site } from "../../world/soak/site";
+import { entriesOf } from "../../world/support/unpack";
 
 export interface RestoreCase {
     readonly title: string;
@@ -32,6 +35,7 @@ export class Recovery {
     private constructor(private readonly site: Site) {}
 
     static async use(site: Site, play: RestoreCase["play"]): Promise<void> {
+        failFast(site.sim);
         const recovery = new Recovery(site);
         await play(site, recovery).finally(() => recovery.folder.remove());
     }
@@ -43,12 +47,25 @@ export class Recovery {
         writeFileSync(this.archive, files.read(`${BACKUP_DIRECTORY}/${latest}`) ?? "");
     }
 
+    /** Leaves what `k0s backup` writes by itself. */
+    async stripBackup(): Promise<void> {
+        const entries = await entriesOf(readFileSync(this.archive));
+        writeFileSync(
+            this.archive,
+            Buffer.concat([...pack(entries.filter(({ path }) => !path.startsWith("pulumi-mke")))]),
+        );
+    }
+
     /** Returns the plan's warnings. */
     async restore({ hosts, on, gone = [], controllers, k0sBinary }: Attempt): Promise<string> {
         const { sim } = this.site;
         const addressOf = (name: string): string => (name.includes(".") ? name : sim.find(name).address);
         const nodes = hosts.map((name) => {
-            const args = { host: addressOf(name), connection: sim.connectionArgs(name), cluster: { controllers: [] } };
+            const args = {
+                host: addressOf(name),
+                connection: { ...sim.connectionArgs(name), dialErrorLimit: 1 },
+                cluster: { controllers: [] },
+            };
             return name.startsWith("w")
                 ? subjectOf({ kind: "worker", name, args })
                 : subjectOf({ kind: "controller", name, args: { ...args, ...controllers } });

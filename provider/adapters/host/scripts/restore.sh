@@ -15,6 +15,7 @@ mkdir "$work/tmp"
 umask 022
 TMPDIR=$work/tmp "$K0S" restore --data-dir="$work/data" --config-out="$work/k0s.yaml" "$ARCHIVE" >&2
 [ -f "$work/data/etcd/member/snap/db" ] || fail 'k0s restore wrote no etcd database'
+rm -rf "$ARCHIVE" "$work/tmp"
 
 mkdir -p "$DATA_DIR/etcd"
 chmod 0700 "$DATA_DIR/etcd"
@@ -30,6 +31,6 @@ for part in "$work"/data/*; do
 done
 partial=$DATA_DIR/etcd/.pulumi-mke-member
 rm -rf "$partial"
-cp -Rp "$work/data/etcd/member" "$partial"
+mv "$work/data/etcd/member" "$partial"
 sync
 mv "$partial" "$DATA_DIR/etcd/member"

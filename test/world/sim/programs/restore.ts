@@ -1,8 +1,10 @@
 import { posix } from "node:path";
-import { gunzipSync } from "node:zlib";
 import { parse } from "yaml";
-import { type Entry, pack, unpack } from "../../../../provider/adapters/backup/tar";
+import { type Entry, pack } from "../../../../provider/adapters/backup/tar";
+import { encryptionKeysIn, encryptionPathIn } from "../../../../provider/adapters/k0s/encryption";
+import { IDENTITY, keysFor } from "../../../../provider/model/encryption";
 import { etcdSnapshot } from "../../support/etcd-snapshot";
+import { entriesOf } from "../../support/unpack";
 import { SimCluster } from "../k0s/cluster";
 import type { ControllerDaemon } from "../k0s/controller";
 import { readyCondition } from "../k0s/objects";
@@ -32,6 +34,11 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
         keys.push([`/registry/apiextensions.k8s.io/customresourcedefinitions/${MKE_CRD}`, "{}"]);
     for (const { metadata } of cluster.store.list(RESOURCES.nodes))
         keys.push([`/registry/minions/${metadata.name}`, "node"]);
+    const configuration = files.text(encryptionPathIn(config.raw) ?? "") ?? "";
+    const [{ name: key = IDENTITY } = {}] = keysFor(encryptionKeysIn(configuration), "secrets");
+    const stored = key === IDENTITY ? "k8s" : `k8s:enc:${key.replace(":", ":v1:")}:`;
+    for (const { metadata } of cluster.store.list(RESOURCES.secrets))
+        keys.push([`/registry/secrets/${metadata.namespace}/${metadata.name}`, stored]);
     const reference = `${cluster.etcd.id} ${cluster.backups.push(cluster.store.copy()) - 1}`;
     keys.push(["/simulation", reference]);
     const entries = [
@@ -55,7 +62,7 @@ export const restore: Program = async (host, values) => {
     const dataDir = values.get("DATA_DIR");
     requireProgram(host, values.get("K0S"));
     if (files.exists(`${dataDir}/etcd/member`)) throw new ProgramFailure(`${dataDir}/etcd/member exists`);
-    const entries = await unpack([gunzipSync(files.read(values.get("ARCHIVE")) ?? "")]);
+    const entries = await entriesOf(files.read(values.get("ARCHIVE")) ?? Buffer.alloc(0));
     const textOf = (name: string): string => entries.find(({ path }) => path === name)?.content?.toString() ?? "";
     const [etcdId, index] = textOf(REFERENCE).split(" ");
     const origin = world.clusters.find(({ etcd }) => String(etcd.id) === etcdId);

@@ -1,0 +1,65 @@
+/** Undoes what unpacking a backup and packing it again does to its paths and owners. */
+import { posix } from "node:path";
+import { referencesIn } from "../k0s/references";
+import { treeOf } from "../tree";
+import type { Entry } from "./tar";
+
+export const SNAPSHOT = "etcd-snapshot.db";
+
+/** Entries by their path below the snapshot's directory, each after its parents: `k0s restore` creates no directory by itself. */
+export function normalized(entries: readonly Entry[]): Entry[] {
+    if (entries.some(({ path }) => /^\/|(^|\/)\.\.(\/|$)/.test(path)))
+        throw new Error("it has a path outside its root");
+    const [snapshot] = entries
+        .filter(({ path }) => posix.basename(path) === SNAPSHOT)
+        .sort((one, other) => one.path.length - other.path.length);
+    const root = posix.resolve("/", snapshot?.path ?? SNAPSHOT, "..");
+    // k0s writes the snapshot as root, so any other owner is the user who packed the archive again.
+    const packer = snapshot === undefined || isRoot(snapshot.user) ? undefined : snapshot.user;
+    const byPath = new Map<string, Entry>();
+    const add = (entry: Entry): void => {
+        const parent = posix.dirname(entry.path);
+        if (parent !== "." && !byPath.has(parent))
+            add({ ...entry, path: parent, content: undefined, mode: 0o755, user: "root", group: "root" });
+        byPath.set(entry.path, entry);
+    };
+    for (const entry of entries) {
+        const path = posix.relative(root, posix.resolve("/", entry.path));
+        // macOS adds `._<name>` for extended attributes, which k0s would apply as manifests.
+        if (path === "" || /^\.\.(\/|$)/.test(path) || posix.basename(path).startsWith("._")) continue;
+        add(entry.user === packer ? disowned({ ...entry, path }) : { ...entry, path });
+    }
+    return [...byPath.values()];
+}
+
+/** The packer's umask may have hidden what k0s's components must read. */
+function disowned(entry: Entry): Entry {
+    const isPublic = /\.(crt|pub)$/.test(entry.path);
+    const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
+    return { ...entry, user: "root", group: "root", mode };
+}
+
+/** A private file that has lost its owner's name goes to the component that reads it. `entry.path` is absolute. */
+export function withReader(entry: Entry, config: unknown): Entry {
+    const isNameless = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
+    const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
+    if (!isPrivate || !isNameless(entry.user) || !isNameless(entry.group)) return entry;
+    // A file that k0s.yaml does not name itself is named by one of the API server's.
+    const from = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
+    const [, field, user] = READERS.find(([section]) => from.startsWith(section)) ?? [];
+    if (field === undefined) return entry;
+    const configured = treeOf(treeOf(treeOf(treeOf(config)["spec"])["installConfig"])["users"])[field];
+    return { ...entry, user: typeof configured === "string" ? configured : user, group: "root" };
+}
+
+/** A section of k0s.yaml, the field of `spec.installConfig.users` for its component, and that field's default. */
+const READERS = [
+    ["spec.api", "kubeAPIserverUser", "kube-apiserver"],
+    ["spec.controllerManager", "kubeAPIserverUser", "kube-apiserver"],
+    ["spec.scheduler", "kubeSchedulerUser", "kube-scheduler"],
+    ["spec.storage.etcd", "etcdUser", "etcd"],
+] as const;
+
+function isRoot(name: string): boolean {
+    return name === "root" || name === "0";
+}

@@ -1,0 +1,83 @@
+import { type Cipher, createCipheriv, randomBytes } from "node:crypto";
+import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { LocalFileError, messageOf } from "../../basics/errors";
+import type { Bytes } from "./bytes";
+import type { Store } from "./tar";
+
+const BLOCK = 16;
+
+/**
+ * Holds an unpacked backup in a temporary file, because an etcd snapshot must be read out of order. The file has no name, and is
+ * encrypted with a key that exists only in this process, so the cluster's keys never rest on the disk.
+ */
+export class Scratch implements Store {
+    private readonly key = randomBytes(32);
+    private readonly writer = this.cipherAt(0);
+    private readonly file: number;
+    private written = 0;
+
+    constructor() {
+        const path = join(tmpdir(), `pulumi-mke-${randomBytes(8).toString("hex")}`);
+        this.file = writing(() => openSync(path, "wx+", 0o600));
+        unlinkSync(path);
+    }
+
+    allocate(length: number): ReturnType<Store["allocate"]> {
+        const { bavail, bsize } = statfsSync(tmpdir());
+        if (length > bavail * bsize)
+            throw noSpace(`it needs ${mebibytes(length)} more, and ${mebibytes(bavail * bsize)} are free`);
+        const offset = this.written;
+        const content: Bytes = {
+            length,
+            subarray: (start, end) => this.read(offset + start, Math.max(0, Math.min(end, length) - start)),
+        };
+        return { content, append: (chunk) => this.append(chunk) };
+    }
+
+    close(): void {
+        closeSync(this.file);
+    }
+
+    private append(chunk: Buffer): void {
+        writing(() => writeFileSync(this.file, this.writer.update(chunk)));
+        this.written += chunk.length;
+    }
+
+    private read(position: number, length: number): Buffer {
+        const encrypted = Buffer.allocUnsafe(length);
+        if (readSync(this.file, encrypted, 0, length, position) !== length)
+            throw new Error("the temporary file ended early");
+        return this.cipherAt(position).update(encrypted);
+    }
+
+    /** Counter mode can start at any offset, and decrypts as it encrypts. */
+    private cipherAt(position: number): Cipher {
+        const counter = Buffer.alloc(BLOCK);
+        counter.writeBigUInt64BE(BigInt(Math.floor(position / BLOCK)), 8);
+        const cipher = createCipheriv("aes-256-ctr", this.key, counter);
+        cipher.update(Buffer.alloc(position % BLOCK));
+        return cipher;
+    }
+}
+
+function writing<T>(action: () => T): T {
+    try {
+        return action();
+    } catch (error) {
+        throw noSpace(messageOf(error));
+    }
+}
+
+function noSpace(reason: string): LocalFileError {
+    return new LocalFileError({
+        stage: "reading the backup",
+        what: `cannot unpack the backup in ${tmpdir()} on this machine: ${reason}`,
+        advice: "Free up space there, or set TMPDIR to another directory. No host was contacted.",
+    });
+}
+
+function mebibytes(bytes: number): string {
+    return `${Math.ceil(bytes / 2 ** 20)} MiB`;
+}

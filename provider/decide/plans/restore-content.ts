@@ -1,0 +1,77 @@
+/** Whether the restored controller can hold the backup, start, and read its Secrets. */
+import { keysFor } from "../../model/encryption";
+import type { SecretSample } from "../../model/restore";
+import { type Refusal, refuse } from "./refusal";
+import { isResumed, survivors } from "./restore-hosts";
+import type { RestoreSituation } from "./restore-types";
+
+const MIB = 2 ** 20;
+/** etcd preallocates its log, and k0s extracts its executables. */
+const RESERVE_MIB = 512;
+
+/** `k0s restore` holds the upload, the snapshot and the new database at once. An interrupted restore has passed this check. */
+export function refuseDisk(situation: RestoreSituation): Refusal | undefined {
+    const { host, inputs } = situation.target;
+    const { database, bundles, upload } = situation.backup.sizes;
+    const needed = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
+    if (isResumed(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= needed) return undefined;
+    return {
+        ...refuse(
+            `the restore needs ${needed} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`,
+            [],
+        ),
+        advice: "Free up space there, or restore on another host.",
+    };
+}
+
+/** A survivor's own copies do not count, because its reset deletes them. A hook may create any file. */
+export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
+    const { target, required } = situation;
+    const isReset = survivors(situation).includes(target);
+    const missing = required.filter(({ exists }) => isReset || !exists).map(({ path }) => path);
+    if (missing.length === 0 || (target.inputs.hooks.beforeAdd ?? []).length > 0) return undefined;
+    return {
+        ...refuse(`k0s.yaml requires files that the backup does not contain: ${missing.join(", ")}`, []),
+        advice: `Provide them in \`files\` of ${target.inputs.host}, with the content that they had when the backup was taken.`,
+    };
+}
+
+export function refuseKeys(situation: RestoreSituation): Refusal | undefined {
+    const { keys } = situation;
+    if (keys === undefined || keys.backup !== undefined) return undefined;
+    const lacking = unreadable(situation).map(({ key }) => key);
+    if (lacking.length === 0) return undefined;
+    return {
+        ...refuse(
+            `the backup's Secrets are stored with ${lacking.join(", ")}, which ${keys.path} in \`files\` lacks`,
+            [],
+        ),
+        advice: "Add the keys and providers that the cluster used when the backup was taken.",
+    };
+}
+
+export function readableSecrets(situation: RestoreSituation): SecretSample[] {
+    const skipped = unreadable(situation);
+    return situation.backup.secrets.filter((secret) => !skipped.includes(secret));
+}
+
+export function keyWarnings(situation: RestoreSituation): string[] {
+    const { keys } = situation;
+    if (keys === undefined) return [];
+    const overridden =
+        `${keys.path} differs from the backup's, which is used. Before \`pulumi up\`, put the backup's keys first in the ` +
+        "program's file";
+    return [
+        ...(keys.isOverridden ? [overridden] : []),
+        ...unreadable(situation).map(
+            ({ namespace, name, key }) =>
+                `the backup's ${keys.path} lacks ${key}, so Secrets such as ${namespace}/${name} cannot be read`,
+        ),
+    ];
+}
+
+function unreadable({ keys, backup }: RestoreSituation): SecretSample[] {
+    const used = keys?.backup ?? keys?.inputs;
+    if (used === undefined) return [];
+    return backup.secrets.filter(({ key }) => !keysFor(used, "secrets").some(({ name }) => name === key));
+}

@@ -1,0 +1,51 @@
+/** Keeps the Secrets of a restored cluster readable. */
+import { MARKER_PATH } from "../../adapters/host/probe";
+import { encryptionKeysIn, encryptionPathIn } from "../../adapters/k0s/encryption";
+import { textOfFile } from "../../adapters/local/check-file";
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { readStartupConfig } from "../../cluster/startup-config";
+import { unchanged } from "../../decide/plans/refusal";
+import { keyConflicts } from "../../model/encryption";
+import { isRestored, RESTORED_OWNER } from "../../model/restore";
+import type { HostOperation } from "../operation";
+import { commandDeadline } from "../timing";
+import type { Host } from "../../adapters/host";
+
+/**
+ * Until a resource has taken the restored controller over, the program's EncryptionConfiguration may be from after a key rotation.
+ * It must neither replace the restored one nor reach a joining controller.
+ */
+export async function requireRestoredKeys(operation: HostOperation): Promise<void> {
+    const { kind, inputs, cluster, begunBefore } = operation;
+    const path = encryptionPathIn(inputs.k0sConfig) ?? encryptionPathIn(cluster.config);
+    const file = path === undefined ? undefined : inputs.files[path];
+    if (kind === "worker" || file === undefined) return;
+    const deadline = commandDeadline();
+    const restored = await restoredHost(operation, deadline);
+    if (restored === undefined) return;
+    const current = encryptionPathIn((await readStartupConfig(restored, deadline)).config);
+    const text = current === undefined ? undefined : await restored.readFile(current, deadline);
+    const conflicts = keyConflicts(encryptionKeysIn(text?.toString() ?? ""), encryptionKeysIn(await textOfFile(file)));
+    if (conflicts.length === 0) return;
+    const first = current === undefined ? "the `identity` provider" : `the keys from ${current} on ${restored.address}`;
+    throw new RefusedError({
+        stage: "checking files",
+        host: inputs.host,
+        what: `${path} in \`files\` would make data of the restored cluster unreadable`,
+        output: conflicts.join("\n"),
+        advice:
+            `${unchanged(begunBefore)} Put ${first} first in the program's file, and run \`pulumi up\` again. ` +
+            "Afterwards, rotate the keys as usual, restarting the controllers after each step.",
+    });
+}
+
+async function restoredHost(
+    { target, hostFacts, cluster }: HostOperation,
+    deadline: Deadline,
+): Promise<Host | undefined> {
+    if (isRestored(hostFacts, cluster.helperFacts.clusterId)) return target;
+    // Any other helper has joined since, and so has passed this check.
+    const marker = await cluster.helper.readFile(MARKER_PATH, deadline);
+    return marker?.includes(JSON.stringify(RESTORED_OWNER)) === true ? cluster.helper : undefined;
+}
