@@ -26,3 +26,7 @@ export function otherClusterError(
         topic: "other-cluster",
     });
 }
+
+/** For a host that moves between two resources, which happens if `hosts` is keyed by position. */
+export const KEEP_KEYS =
+    'Keep each host under its previous key, or set `adopt: "takeOver"` for one `pulumi up` to move the running nodes.';

@@ -11,6 +11,7 @@ import type { NodeOutputs } from "../state/outputs";
 
 const RESTARTS = "k0s restarts without a drain";
 export const REMOVAL_OF_LOST = "dropped from the state (declared gone in a restore)";
+export const RETAINED = "dropped from the state and left running (retainOnDelete)";
 const RESTARTING = ["installFlags", "k0sConfig", "environment"];
 
 /** `changed`: the inputs that differ. */
@@ -92,15 +93,15 @@ export interface ReplacementOrder {
     readonly isCertain: boolean;
     /** The number of controllers, if the program tells it. */
     readonly voters: number | undefined;
-    /** A restore declared the old host gone, and it does not respond. */
-    readonly isLost?: boolean;
+    /** What happens to the old host instead of a removal. */
+    readonly instead?: string | undefined;
 }
 
 export function effectOfReplacement(old: NodeOutputs, news: Bag, order: ReplacementOrder): string {
     const { deletesFirst, isCertain, voters } = order;
     const { host } = news;
     const successor = typeof host === "string" && !holdsUnknown(host) ? host : "the new host";
-    const removal = `${old.host} is ${order.isLost === true ? REMOVAL_OF_LOST : removalOf(old.role, old.drain)}`;
+    const removal = `${old.host} is ${order.instead ?? removalOf(old.role, old.drain)}`;
     const condition = isCertain ? "" : "if the value changes, ";
     if (!deletesFirst) return `${condition}${successor} joins first; then ${removal}`;
     const dip =

@@ -3,15 +3,17 @@ import { counted, shortList } from "../basics/text";
 import { withLogins } from "../inputs/controllers";
 import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
+import { kindOf } from "../model/inputs";
 import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/manifest";
 import { partsOf } from "../model/owner";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { resourceName } from "../state/outputs";
-import { compareGroups, formerOwners, type GroupChange, separateControllers } from "./departures";
-import { changeOfVoters, REMOVAL_OF_LOST, removalOf } from "./effects";
+import { compareGroups, type Departure, formerOwners, type GroupChange, separateControllers } from "./departures";
+import { changeOfVoters, REMOVAL_OF_LOST, removalOf, RETAINED } from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, tooFew } from "./refusals";
+import { type Outcome, type OutcomeOf, readOutcomes } from "./stored-nodes";
 
 /** Reports the hosts that left the program's lists. Several nodes carry the same manifest, so each finding is reported once. */
 export class ListReview {
@@ -24,6 +26,7 @@ export class ListReview {
     /** By address: the resource that last declared it, and the new resource that now does. */
     private readonly former = new Map<string, string>();
     private readonly created = new Map<string, Bag>();
+    private outcomes: Promise<OutcomeOf> | undefined;
 
     constructor(private readonly run: Run) {}
 
@@ -31,12 +34,12 @@ export class ListReview {
      * `olds`: the stored inputs. Returns the deletes that can be judged by now, and throws if they would be refused. The engine checks
      * nodes in any order, so a finding waits until both the stored manifest and a node that it concerns have been seen.
      */
-    checked(olds: Bag, inputs: Bag): PlannedChange[] {
+    async checked(olds: Bag, inputs: Bag): Promise<PlannedChange[]> {
         const { program } = this.run;
         const host = normalAddress(textOf(inputs["host"]));
         this.members.set(program.componentOf(namedBy(inputs))?.prefix, inputs);
         if (!("owner" in olds)) this.created.set(host, inputs);
-        const hosts = "owner" in olds && STORED_MANIFEST in inputs ? this.compare(olds, inputs) : [];
+        const hosts = "owner" in olds && STORED_MANIFEST in inputs ? await this.compare(olds, inputs) : [];
         for (const one of [host, ...hosts]) this.warnOfRename(one);
         return [...this.pending].flatMap((change) => {
             const { before, now, departures } = change;
@@ -54,27 +57,43 @@ export class ListReview {
         if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;
         prefixedLog(resourceName(inputs)).line(
             `warning: ${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
-                'while that node exists, this one is refused. Add an alias, or move the node with `adopt: "takeOver"`.',
+                'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
             "quiet",
         );
     }
 
     /** Returns the addresses whose resources have left the program. */
-    private compare(olds: Bag, inputs: Bag): string[] {
+    private async compare(olds: Bag, inputs: Bag): Promise<string[]> {
         const text = olds[STORED_MANIFEST];
         if (text === inputs[STORED_MANIFEST] || (text !== undefined && this.compared.has(text))) return [];
         this.compared.add(text);
         const current = this.run.program.groups();
         const stored = text === undefined ? this.withoutManifest(olds, current) : parseManifest(text);
+        let hasStaying = false;
         for (const change of compareGroups(stored, current)) {
             if (!this.isNew(JSON.stringify(change.before))) continue;
-            this.report(change);
-            if (change.departures.length > 0) this.pending.add(change);
+            const erased = await this.withoutStaying(change, olds);
+            hasStaying ||= erased.departures.length < change.departures.length;
+            this.report(erased);
+            if (erased.departures.length > 0) this.pending.add(erased);
         }
-        this.reportSeparateControllers(stored, current, olds, inputs);
+        if (!hasStaying) this.reportSeparateControllers(stored, current, olds, inputs);
         const former = formerOwners(stored, current);
         for (const [host, owner] of former) this.former.set(host, owner);
         return former.map(([host]) => host);
+    }
+
+    /** Hosts that are retained or no longer in the state keep running, so they count as if they were still listed. */
+    private async withoutStaying(change: GroupChange, olds: Bag): Promise<GroupChange> {
+        const { before, now, departures } = change;
+        if (departures.length === 0) return change;
+        const outcomeOf = await (this.outcomes ??= readOutcomes(kindOf(olds["role"]), textOf(olds["owner"])));
+        const withOutcome = (outcome: Outcome): Departure[] =>
+            departures.filter((one) => outcomeOf(before.kind, one) === outcome);
+        const [erased, retained] = [withOutcome("erased"), withOutcome("retained")];
+        if (retained.length > 0) this.once(before, `no longer listed: ${namesOf(retained)} will be ${RETAINED}`);
+        const staying = departures.filter((one) => !erased.includes(one)).map(({ owner }) => ({ key: owner }));
+        return { before, now: now && { ...now, hosts: [...now.hosts, ...staying] }, departures: erased };
     }
 
     /** State of earlier releases has no manifest, but the controllers of a component store its hosts. */
@@ -100,11 +119,7 @@ export class ListReview {
         if (lost.length > 0) this.once(before, `no longer listed: ${shortList(lost, 20)} will be ${REMOVAL_OF_LOST}`);
         const departures = all.filter(({ host = "" }) => !lost.includes(host));
         const { kind, hosts, isComponent } = before;
-        const names = shortList(
-            departures.map(({ owner, host }) => host ?? partsOf(owner).name),
-            20,
-        );
-        const removal = `${names} will be ${removalOf(kind === "worker" ? kind : undefined)}`;
+        const removal = `${namesOf(departures)} will be ${removalOf(kind === "worker" ? kind : undefined)}`;
         const isWhole = isComponent === true && departures.length === hosts.length && (now?.hosts.length ?? 0) === 0;
         if (departures.length > 0 && !isWhole) this.once(before, `no longer listed: ${removal}`);
         if (departures.length > 0 && isWhole) {
@@ -139,6 +154,13 @@ export class ListReview {
     private isNew(finding: string): boolean {
         return !this.reported.has(finding) && Boolean(this.reported.add(finding));
     }
+}
+
+function namesOf(departures: readonly Departure[]): string {
+    return shortList(
+        departures.map(({ owner, host }) => host ?? partsOf(owner).name),
+        20,
+    );
 }
 
 function requireMinimum({ before, now }: GroupChange, minControllers: number | undefined): void {

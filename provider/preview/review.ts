@@ -4,13 +4,23 @@ import { InputError } from "../basics/errors";
 import { type Log, prefixedLog } from "../basics/log";
 import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
-import type { NodeKind } from "../model/inputs";
+import { kindOf, type NodeKind } from "../model/inputs";
+import { partsOf } from "../model/owner";
+import { KEEP_KEYS } from "../model/refusals";
 import { keyOf, namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
 import { type NodeOutputs, resourceName } from "../state/outputs";
-import { effectOfReplacement, effectOfUpdate, ignoredVersion, RESTART_OF_TWO, restartsK0s } from "./effects";
+import {
+    effectOfReplacement,
+    effectOfUpdate,
+    ignoredVersion,
+    REMOVAL_OF_LOST,
+    RESTART_OF_TWO,
+    restartsK0s,
+    RETAINED,
+} from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseMove } from "./refusals";
 import { listedIn, ListReview } from "./review-lists";
@@ -45,7 +55,7 @@ class Review {
         // The engine checks a replacement twice.
         if (this.reviewed.has(key)) return;
         this.reviewed.add(key);
-        for (const change of this.lists.checked(olds, inputs)) await this.planned(change, inputs);
+        for (const change of await this.lists.checked(olds, inputs)) await this.planned(change, inputs);
         const cascade = this.cascaded.get(key);
         // In an update, that node has been deleted by now.
         if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
@@ -64,7 +74,7 @@ class Review {
         return (line, result) => {
             if (result.replaces.length > 0) {
                 const order = isCascade ? CASCADE : this.orderOf(news, result);
-                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), isLost: this.run.silent.isLost(old.host) })}`;
+                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), instead: this.insteadOfErasing(old, news, order) })}`;
             }
             // The engine only asks whether the node must go ahead of a dependency. The node's own diff follows.
             return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
@@ -89,6 +99,20 @@ class Review {
     /** Undefined in a refresh, which checks no resource. Its diffs are not reviewed. */
     private intentOf(inputs: Bag): Bag | undefined {
         return this.run.program.intentOf(namedBy(inputs));
+    }
+
+    private insteadOfErasing(old: NodeOutputs, news: Bag, { deletesFirst }: Order): string | undefined {
+        const { program, silent } = this.run;
+        if (silent.isLost(old.host)) return REMOVAL_OF_LOST;
+        if (old.lifecycle?.retainOnDelete && program.lifecycleOf(namedBy(news)).retainOnDelete) return RETAINED;
+        const other = deletesFirst ? undefined : this.otherListerOf(old);
+        return other && `left running, because the program lists it as ${other}`;
+    }
+
+    /** The name of another resource that the program gives this node's host. */
+    private otherListerOf(old: NodeOutputs): string | undefined {
+        const [other] = this.run.program.roster().place(kindOf(old.role), old).listedBy;
+        return other && JSON.stringify(partsOf(other.owner).name);
     }
 
     private async updated(kind: NodeKind, old: NodeOutputs, news: Bag): Promise<void> {
@@ -123,6 +147,12 @@ class Review {
             const note = old.status === "ready" ? limitNote(replacement) : undefined;
             if (note !== undefined) logOf(news).line(note, "quiet");
         }
+        const other = deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherListerOf(old);
+        if (other !== undefined)
+            logOf(news).line(
+                `warning: ${old.host} is now listed as ${other}, which will be refused. ${KEEP_KEYS}`,
+                "quiet",
+            );
         await this.planned({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
     }
 
