@@ -19,7 +19,8 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
     const annotation = annotationOf(node);
     const claim = { owner, adopt: "unmarked", ...defined({ token: state.token }) } as const;
     const { whose, token, why } = ownership(marker, annotation, claim);
-    if (whose === "other") return failing([why.replace(/, and adopt.*$/, "")], "other-owner");
+    if (whose === "other" && situation.mayReclaim !== true)
+        return failing([why.replace(/, and adopt.*$/, "")], "other-owner");
     const cordon = cordonDrift(node);
     const drift = [
         ...(token === "other" ? ["the node's ownership token differs from the one in state"] : []),

@@ -37,6 +37,8 @@ export interface RepairSituation {
     readonly peerAddress: string;
     readonly state: KnownNode;
     readonly owner: string;
+    /** The marks name a resource of this stack that has left the program. */
+    readonly mayReclaim?: boolean;
     /** What the program wants on the Node; other labels are nobody's business here. */
     readonly labels: Readonly<Record<string, string>>;
     /** Of these only those count that we are known to have set. */

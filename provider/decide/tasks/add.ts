@@ -1,8 +1,10 @@
+import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
 import { twinRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
 import type { Succession } from "../plans/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
+import { adviceWithoutAlias } from "../state/moved-node";
 import { type Facts, forMatrix, guarded, type Plan, type Situation, withoutDead } from "./facts";
 
 export type AddOnHost = AddPlan & Plan & { readonly host: HostFacts };
@@ -11,7 +13,8 @@ export function decideAdd(facts: Facts): AddOnHost | Refusal {
     return guarded<AddOnHost>(facts, ({ host, run }) => {
         if (host === undefined) return refuseWithoutHost(facts);
         const plan = planAdd({ ...forMatrix(facts), host });
-        if (isRefusal(plan)) return plan;
+        if (isRefusal(plan))
+            return plan.topic === "other-owner" ? { ...plan, ...defined({ advice: adviceWithoutAlias(facts) }) } : plan;
         if (!isJoin(plan) || run.clone === undefined) return { ...plan, host };
         return { ...twinRefusal(run.clone), lookAgain: false };
     });

@@ -14,6 +14,7 @@ import type { Repair } from "../plans/repair-plan";
 import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
 import { departingControllers } from "../state/departing";
 import { isOtherMachine } from "../state/identity";
+import { mayReclaim } from "../state/moved-node";
 import { refuseRenamingRestart } from "../state/renamed";
 import { refuseWithoutHost } from "./add";
 import { type Changes, changesOf, type Edit } from "./changes";
@@ -42,7 +43,17 @@ export function decideRepair(facts: Facts): Repair | undefined {
     const isRedirected = inputs.role === "worker" && !run.mayStrandWorkers;
     const departing = isRedirected ? departingControllers(cluster, inputs.owner, run.departures) : [];
     const addresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
-    return host && repairFor({ ...inputs, ...facts, apiAccess: api.apiAccess, host, departing: addresses });
+    return (
+        host &&
+        repairFor({
+            ...inputs,
+            ...facts,
+            apiAccess: api.apiAccess,
+            host,
+            mayReclaim: mayReclaim(facts),
+            departing: addresses,
+        })
+    );
 }
 
 /** Without `edit`, the inputs count as unchanged. */

@@ -8,6 +8,7 @@ import type { AddPlan, LeaveAlone } from "../../decide/plans/plan";
 import { permissionAdvice, predecessorsOf, type Succession } from "../../decide/plans/predecessors";
 import { type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead";
+import { unappliedWarning } from "../../decide/state/moved-node";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasBegun } from "../../decide/tasks/facts";
@@ -167,6 +168,11 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
         if (turn.isYielded) return { id: idOf(operation), found: foundHalfMade(operation) };
         const found = await finishOperation(operation, run);
         if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
+        const unapplied =
+            origin === "adopted" && plan.ownership.decision === "take-over"
+                ? unappliedWarning({ ...facts, host: plan.host })
+                : undefined;
+        if (unapplied !== undefined) log.line(unapplied, "quiet");
         const unsealed = unsealedWarning(operation.hostFacts);
         if (unsealed !== undefined)
             log.line(`warning: ${unsealed}; see ${documentPath("guides/first-controller.md")}`, "quiet");

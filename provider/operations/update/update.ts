@@ -30,6 +30,8 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
     // The opt-in may be removed in the middle of a rollout, which only the cluster can tell.
     if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
+    // The user expects the node to be claimed now.
+    if (news.adopt === "takeOver" && olds.adopt !== "takeOver" && olds.status === "ready") return false;
     return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStored(olds, news);
 }
 
