@@ -19,6 +19,12 @@ export async function recordLeft(
     return lease === undefined ? undefined : recordAbout(lease, subject);
 }
 
+/** All unfinished operations that the Lease records. */
+export async function recordsLeft(kube: Kube, kind: OperationLock): Promise<OperationRecord[]> {
+    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+    return lease === undefined ? [] : recordsIn(lease);
+}
+
 /** Whether somebody holds it, or was killed with it: its Lease has a holder. */
 export async function isHeld(kube: Kube, kind: OperationLock): Promise<boolean> {
     const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));

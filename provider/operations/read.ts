@@ -2,7 +2,10 @@ import { messageOf } from "../basics/errors";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { isGone } from "../decide/state/gone";
+import { hasUnrecordedMember, leftBehindWarnings } from "../decide/state/left-behind";
 import { decideDrift, refreshed, refreshWarnings, withDrift } from "../decide/tasks/refresh";
+import { recordsLeft } from "../lock/peek";
+import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
@@ -39,10 +42,17 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     // What an interrupted join left on its host is removed only together with the resource.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
     if (!isHalfJoined && isGone(facts) && !(cluster.mke && (await isListedInMke(session)))) return undefined;
-    for (const warning of refreshWarnings(facts, plan)) session.log.line(warning, "quiet");
+    for (const warning of [...refreshWarnings(facts, plan), ...(await leftBehind(session, outs, cluster))])
+        session.log.line(warning, "quiet");
     if (host !== undefined)
         await warnOfMissingDefaults({ ...session, hostFacts: host, clusterFacts: cluster, nodeName });
     return refreshed(outs, facts, plan);
+}
+
+async function leftBehind(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
+    if (outs.role === "worker" || outs.status === "joining") return [];
+    const records = hasUnrecordedMember(cluster) ? await recordsLeft(session.cluster.kube, { controlPlane: true }) : [];
+    return leftBehindWarnings(outs, cluster, records);
 }
 
 /** MKE would install a host again that it still lists, so an interrupted removal has work left. */

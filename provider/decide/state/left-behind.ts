@@ -1,0 +1,51 @@
+/** etcd members that a killed run of this stack may have added without Pulumi storing a resource for them. */
+import { shareAddress } from "../../model/addresses";
+import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
+import type { OperationRecord } from "../../model/host";
+import type { KnownNode } from "../../model/outputs";
+import { partsOf } from "../../model/owner";
+import { recordedControllers } from "./recorded-nodes";
+
+/** A join that has finished has recorded its resource, so the lock needs to be read only if a member has no record. */
+export function hasUnrecordedMember(cluster: ClusterFacts): boolean {
+    return unrecorded(cluster).length > 0;
+}
+
+/** For the refresh of one controller. `records`: the unfinished operations in the control plane's lock. */
+export function leftBehindWarnings(
+    { owner, memberId }: KnownNode & { readonly owner: string },
+    cluster: ClusterFacts,
+    records: readonly OperationRecord[],
+): string[] {
+    const isOfStack = (other: string): boolean => partsOf(other).stack === partsOf(owner).stack;
+    const recorded = recordedControllers(cluster, []).filter(({ isProgramHost }) => isProgramHost);
+    const members = recorded.filter((one) => cluster.members.some(({ id }) => memberIdToHex(id) === one.memberId));
+    const twins = members
+        .filter((one) => one.owner === owner && memberId !== undefined && one.memberId !== memberId)
+        .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
+    // All controllers see the same members, so only one of them reports those of other resources.
+    const reports = (members.find((one) => isOfStack(one.owner))?.memberId ?? memberId) === memberId;
+    const unfinished = (reports ? unrecorded(cluster) : []).flatMap(({ name, peerHosts }) => {
+        const record = records.find(
+            (one) =>
+                one.kind === "add" &&
+                isOfStack(one.owner) &&
+                (one.nodeName === name || shareAddress([one.target], peerHosts)),
+        );
+        if (record === undefined) return [];
+        const resource = JSON.stringify(partsOf(record.owner).name);
+        return [
+            `etcd member ${record.nodeName ?? name} (${record.target}) was added by an unfinished join of ${resource}`,
+        ];
+    });
+    return [...twins, ...unfinished].map(
+        (finding) =>
+            `warning: ${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
+            "run `pulumi up` with that change again, and revert it afterwards.",
+    );
+}
+
+function unrecorded(cluster: ClusterFacts): Member[] {
+    const recorded = recordedControllers(cluster, []).filter(({ isProgramHost }) => isProgramHost);
+    return cluster.members.filter(({ id }) => !recorded.some(({ memberId }) => memberId === memberIdToHex(id)));
+}
