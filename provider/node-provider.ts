@@ -61,8 +61,18 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
     /** Runs an operation that changes a node, and logs its result. */
-    const change = <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> =>
-        run.turns.watching(() => asOperation(() => tellingEnd(nameOf(bag), didBy, action)));
+    const change = <T>(
+        bag: Bag,
+        didBy: (result: T) => string,
+        action: () => Promise<T>,
+        isUpdate = false,
+    ): Promise<T> =>
+        run.turns
+            .watching(() => asOperation(() => tellingEnd(nameOf(bag), didBy, action)))
+            .catch((error: unknown) => {
+                run.noteFailure(withLogins(bag), isUpdate);
+                throw error;
+            });
     const stored = (outs: NodeOutputs): Bag => {
         run.program.applied(outs);
         return load.state().encodeOutputs(outs);
@@ -125,12 +135,13 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             const [kept, given] = [readable(olds), asChecked(news)];
             const update = (): ReturnType<Operations["update"]> => load.update().update(run, id, kept, given);
             const { outs } = await change(
-                news,
+                { ...news, clusterId: kept.clusterId },
                 ({ made = "updated" }) => made,
                 () =>
                     kept.status === "joining"
                         ? run.turns.join({ ...given, clusterId: kept.clusterId }, update)
                         : update(),
+                kept.status !== "joining",
             );
             return { outs: stored(outs) };
         },

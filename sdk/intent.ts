@@ -1,12 +1,13 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../provider/basics/defined";
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredGroup, DeclaredHost } from "../provider/model/manifest";
+import type { DeclaredGroup, DeclaredHost, Links } from "../provider/model/manifest";
 import { declareGroup, manifestFor } from "./manifest";
 import { lifecycleIn, type ListedHost } from "../provider/model/intent";
-import type { MkeControllerNodeArgs } from "./args";
+import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import type { Place } from "./components/hosts";
 import type { Dependents } from "./dependents";
+import { linksOf } from "./links";
 import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
 
@@ -16,6 +17,7 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
     readonly places: readonly Place<Settings>[];
     readonly settings: Settings;
+    readonly links: Links | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
     /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
     readonly sharesAddresses?: boolean;
@@ -42,15 +44,18 @@ const components = new WeakMap<pulumi.Resource, Declared>();
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
     const { kind, name, places, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = ownerIn(`${name}-`, component);
-    declareGroup({
-        ...{
-            prefix,
-            kind,
-            hosts: places.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
-            isComponent: true,
+    declareGroup(
+        {
+            ...{
+                prefix,
+                kind,
+                hosts: places.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
+                isComponent: true,
+            },
+            ...(isWholeCluster === true && { isWholeCluster }),
         },
-        ...(isWholeCluster === true && { isWholeCluster }),
-    });
+        declaration.links,
+    );
     const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
     const hosts = hostList(declaration);
     const resolved =
@@ -102,7 +107,7 @@ function plainHost(host: unknown): Pick<ListedHost, "host"> {
 export function intentProperties(
     kind: NodeKind,
     name: string,
-    host: unknown,
+    { host, cluster }: Pick<NodeArgs, "host" | "cluster">,
     opts: pulumi.CustomResourceOptions = {},
 ): pulumi.Inputs {
     const parent = opts.parent && components.get(opts.parent);
@@ -115,12 +120,16 @@ export function intentProperties(
         resetsOnDestroy: own?.resetsOnDestroy,
     });
     if (own === undefined)
-        declareGroup({ prefix: ownerIn(name, opts.parent), kind, hosts: [declaredHost("", host, opts)] });
+        declareGroup(
+            { prefix: ownerIn(name, opts.parent), kind, hosts: [declaredHost("", host, opts)] },
+            linksOf(cluster),
+        );
     const intent = {
         ...own?.intent,
         ...(own?.first.name === name && own.first.intent),
         phase: sdk.runtime.isDryRun() ? "preview" : "update",
-        ...defined({ manifest: manifestFor(kind), deleteBeforeReplace: opts.deleteBeforeReplace }),
+        ...manifestFor(kind),
+        ...defined({ deleteBeforeReplace: opts.deleteBeforeReplace }),
     };
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };
 }

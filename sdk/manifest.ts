@@ -1,6 +1,8 @@
 /** Collects the nodes that a program declares; see `provider/model/manifest.ts`. */
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredGroup } from "../provider/model/manifest";
+import type { DeclaredGroup, Links } from "../provider/model/manifest";
+import { nodeKey } from "../provider/model/owner";
+import { Delivery } from "./unseen";
 
 /** Every copy is stored in the state, so besides the controllers only this many workers carry one. */
 const WORKER_CARRIERS = 8;
@@ -8,28 +10,37 @@ const WORKER_CARRIERS = 8;
 /** What the program declares without awaiting anything. A longer wait would make the content depend on timing. */
 interface Batch {
     readonly groups: DeclaredGroup[];
-    readonly manifest: Promise<string | undefined>;
+    readonly links: (Links | undefined)[];
+    /** The parts of `NodeIntent` that a carrier adds. */
+    readonly carried: Record<"manifest" | "links", Promise<string | undefined>>;
     readonly carriers: Record<NodeKind, number>;
+    readonly delivery: Delivery;
     isIncomplete?: true;
 }
 
 let open: Batch | undefined;
 
 function batch(): Batch {
-    const groups: DeclaredGroup[] = [];
-    return (open ??= {
-        groups,
-        carriers: { controller: 0, worker: 0 },
-        manifest: Promise.resolve().then(() => {
-            const isIncomplete = open?.isIncomplete === true;
-            open = undefined;
-            return isIncomplete ? undefined : JSON.stringify(groups);
-        }),
+    if (open !== undefined) return open;
+    const [groups, links]: [Batch["groups"], Batch["links"]] = [[], []];
+    const isComplete = Promise.resolve().then(() => {
+        const isIncomplete = open?.isIncomplete === true;
+        open = undefined;
+        return !isIncomplete;
     });
+    const encoded = async (list: unknown): Promise<string | undefined> =>
+        (await isComplete) ? JSON.stringify(list) : undefined;
+    const carried = { manifest: encoded(groups), links: encoded(links) };
+    const delivery = new Delivery(() => ({
+        name: nodeKey(groups[0]?.kind ?? "worker", groups[0]?.prefix),
+        intent: carried,
+    }));
+    return (open = { groups, links, carried, delivery, carriers: { controller: 0, worker: 0 } });
 }
 
-export function declareGroup(group: DeclaredGroup): void {
+export function declareGroup(group: DeclaredGroup, links: Links | undefined): void {
     batch().groups.push(group);
+    batch().links.push(links);
 }
 
 /** Call when a declaration fails. The nodes before it still reach the engine, and must not report the rest as removed. */
@@ -38,15 +49,23 @@ export function discardManifest(): void {
 }
 
 /** The manifest for the node that is being declared; undefined if enough others carry it. */
-export function manifestFor(kind: NodeKind): Batch["manifest"] | undefined {
-    const { carriers, manifest } = batch();
-    carriers[kind] += 1;
-    return kind === "controller" || carriers.worker <= WORKER_CARRIERS ? manifest : undefined;
+export function manifestFor(kind: NodeKind): Batch["carried"] | undefined {
+    batch().carriers[kind] += 1;
+    return isCarrier(kind) ? batch().carried : undefined;
+}
+
+/** Call right after constructing a node. */
+export function watchDelivery(kind: NodeKind, node: Parameters<Delivery["watch"]>[0]): void {
+    batch().delivery.watch(node, isCarrier(kind));
+}
+
+function isCarrier(kind: NodeKind): boolean {
+    return kind === "controller" || batch().carriers.worker <= WORKER_CARRIERS;
 }
 
 /** Resolves to true if the program has declared no node together with the current declaration. */
 export async function isDeclaredAlone(): Promise<boolean> {
-    const { carriers, manifest } = batch();
-    await manifest;
+    const { carriers, carried } = batch();
+    await carried.manifest;
     return carriers.controller + carriers.worker === 0;
 }

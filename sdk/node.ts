@@ -2,6 +2,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import type { GivenController } from "../provider/model/inputs";
 import type { NodeArgs } from "./args";
 import { intentProperties } from "./intent";
+import { watchDelivery } from "./manifest";
 import { refuseImport } from "./options";
 import { sdk } from "./program-sdk";
 import { propertiesOf } from "./properties";
@@ -72,11 +73,12 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
         super(
             stub,
             name,
-            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(kind, name, args.host, opts) },
+            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(kind, name, args, opts) },
             opts,
             "mke",
             type,
         );
+        watchDelivery(kind, this);
         this.controllers = sdk.unsecret(this.cluster.apply(hostsIn));
     }
 }

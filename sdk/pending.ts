@@ -3,17 +3,7 @@ import type { Pending } from "../provider/inspect/pending";
 import { MkeControllerNode } from "./controller-node";
 import { MkeNode } from "./node";
 import { sdk } from "./program-sdk";
-
-/** Members of every output that the SDK's types do not show. */
-interface OutputInternals<T> {
-    readonly isKnown: Promise<boolean>;
-    promise(): Promise<T | undefined>;
-    allResources(): Promise<ReadonlySet<pulumi.Resource>>;
-}
-
-function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
-    return output as unknown as OutputInternals<T>;
-}
+import { internalsOf } from "./sdk-internals";
 
 /** What a previewed run has yet to create, among the resources that the value depends on. Their IDs are unknown. */
 export async function pendingFor(value: pulumi.Output<unknown>): Promise<Pending> {

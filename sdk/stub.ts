@@ -31,3 +31,8 @@ export const bootstrapStub: pulumi.dynamic.ResourceProvider = {
     update: (id, olds, news) => require("pulumi-mke/provider").bootstrap.update(id, olds, news),
     delete: (id, outs) => require("pulumi-mke/provider").bootstrap.delete(id, outs),
 };
+
+export const manifestStub: pulumi.dynamic.ResourceProvider = {
+    check: (_olds, news) => require("pulumi-mke/provider").manifest.check(news),
+    create: () => Promise.resolve({ id: "manifest", outs: {} }),
+};

@@ -41,6 +41,10 @@ export async function asOperation<T>(operation: () => Promise<T>): Promise<T> {
     }
 }
 
+export function isOperating(): boolean {
+    return operations > 0;
+}
+
 /** From now on this process ends by itself when its engine has gone and nothing is to be brought to an end: nobody else ends it. */
 export function watchEngine(): void {
     const address = engineAddress(process.argv);

@@ -43,6 +43,7 @@ export interface Acquisition {
     readonly adoptStale: boolean;
     readonly log: Log;
     readonly timing: LockTiming;
+    readonly proceed?: () => void;
 }
 
 type Attempt = { readonly held: HeldLease } | Hindrance;
@@ -69,6 +70,7 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     let answered = clock.monotonic();
     for (;;) {
         await requireEngine("taking the lock");
+        acquisition.proceed?.();
         const attempt = await attemptOnce(acquisition, observer);
         if ("held" in attempt) return attempt.held;
         const now = clock.monotonic();

@@ -37,7 +37,7 @@ export interface LockRequest {
     /** Take over other stacks' Leases too once they are stale (`lock.adoptStale`); default false. */
     readonly adoptStale?: boolean;
     readonly log: Log;
-    /** Called when our turn in this process has come; throws where it has become useless meanwhile. */
+    /** Called before each attempt to take the Lease. It throws if the lock is no longer wanted. */
     readonly proceed?: () => void;
     /** For tests. */
     readonly timing?: Partial<LockTiming>;
@@ -62,10 +62,7 @@ export async function withLock<T>(request: LockRequest, action: (held: HeldLock)
         if (limit === Infinity) return locked(request, action);
         return queues.run(`${clusterId} ${nameOf(kind)}`, limit, queueing, () => locked(request, action));
     }
-    const run = async (): Promise<T> => {
-        request.proceed?.();
-        return locked(request, action);
-    };
+    const run = (): Promise<T> => locked(request, action);
     const { machine } = kind;
     // Always in this order: the name, then the machine.
     return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, queueing, () =>

@@ -23,12 +23,15 @@ export function partsOf(owner: string): OwnerParts {
     return { stack, parents: rest.slice(0, Math.max(end, 0)), name: end < 0 ? rest : rest.slice(end + 2) };
 }
 
+export function nodeType(kind: NodeKind): string {
+    return `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
+}
+
 /** The Pulumi URN of the node resource with this owner. */
 export function urnOf(owner: string, kind: NodeKind): string {
     const { stack, parents, name } = partsOf(owner);
     const [, project = "", stackName = ""] = stack.split("/");
-    const type = `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
-    return `urn:pulumi:${stackName}::${project}::${parents === "" ? "" : `${parents}$`}${type}::${name}`;
+    return `urn:pulumi:${stackName}::${project}::${parents === "" ? "" : `${parents}$`}${nodeType(kind)}::${name}`;
 }
 
 /** Identifies a resource within a run. A worker and a controller may have the same name. */

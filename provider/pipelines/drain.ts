@@ -3,15 +3,15 @@ import { MkeError, reasonOf } from "../basics/errors";
 import { cordonNode, drainNode, undoCordon, withFate, type DrainConditions } from "../stages/node/drain-node";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { Operation } from "../stages/operation";
-import { around, pipeline, Result, step } from "./pipeline";
+import { around, pipeline, Result, step, type Steps } from "./pipeline";
 
 /** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
 export function whileUnavailable(operation: Operation, run: () => Promise<void>): Promise<void> {
     return operation.whileAway(run);
 }
 
-/** Cordons and drains the Node, within `drain.concurrency`. */
-export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch) => {
+/** Cordons and drains the Node, within `drain.concurrency`. `first` runs in the same turn, so a node that is still waiting is untouched. */
+export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch, first?: Steps<Operation>) => {
     const conditions = new Result<DrainConditions>({ turn: held, watch });
     const inTurn = (operation: Operation, run: () => Promise<void>): Promise<void> =>
         operation.takingTurnToDrain((turn) => {
@@ -19,7 +19,7 @@ export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch
             return run();
         });
     const evict = [step(drainNode, conditions), step(waitForDetach, conditions)];
-    return inputs.drain.enabled && around(inTurn, [cordonNode, around(uncordonOnFailure, evict)]);
+    return inputs.drain.enabled ? around(inTurn, [first, cordonNode, around(uncordonOnFailure, evict)]) : first;
 });
 
 async function uncordonOnFailure(operation: Operation, run: () => Promise<void>): Promise<void> {

@@ -24,11 +24,13 @@ export const removeWorker = pipeline((operation: Operation, removal: WorkerRemov
     const { node, steps } = removal;
     // Without k0s installed, only the marker is on the host.
     const host = steps.machine === "none" ? undefined : removal.host;
-    const leave = [
-        checkVersions,
+    const begin = [
         step(beforeRemoval, removal),
         step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove")),
-        node && steps.drain && drain,
+    ];
+    const leave = [
+        checkVersions,
+        node && steps.drain ? step(drain, undefined, begin) : begin,
         proveLock,
         on(host, stopService),
         node && [proveLock, step(deleteNode, node)],

@@ -2,12 +2,12 @@ import type { RunBackups } from "../model/backups";
 import type { Departures } from "../model/manifest";
 import type { Bag } from "../model/bag";
 import { InFlight } from "./in-flight";
-import { KnownControllers } from "./known-controllers";
+import { controllersIn, KnownControllers } from "./known-controllers";
 import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
-import { Program } from "./program";
+import { namedBy, Program } from "./program";
 import { SilentHosts } from "../basics/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
-import { inputsOf, type NodeOutputs } from "../state/outputs";
+import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
@@ -22,6 +22,8 @@ interface PrefetchedBinary {
 
 /** What one process remembers between operations. Pulumi starts a process for each `up`, `refresh` or `destroy`. */
 export class Run {
+    /** The user has pressed Ctrl-C. */
+    isCancelled = false;
     readonly controllers = new KnownControllers();
     /**
      * The ownership tokens of the resources that this process has seen or created. A delete leaves a host alone that has one of them,
@@ -63,6 +65,18 @@ export class Run {
     departures(clusterId: string): Departures {
         const declared = this.program.groups().length === 0 ? [] : this.program.nodes();
         return { inFlight: this.inFlight.departingNodes(clusterId), declared, named: namedUnreachable() };
+    }
+
+    /**
+     * From now on, this run erases no healthy node of that cluster (safety.md 31). A failed join or removal also stops restarts. A failed
+     * update decides that itself, because another node's update may be its fix.
+     */
+    noteFailure(inputs: Bag, isUpdate: boolean): void {
+        const listed = controllersIn(inputs["cluster"], []).map(({ host }) => host);
+        const clusterId =
+            typeof inputs["clusterId"] === "string" ? inputs["clusterId"] : this.controllers.clusterOf(listed);
+        this.program.failed(namedBy(inputs), clusterId);
+        if (!isUpdate) this.rolloutOf(clusterId).stopAt(resourceName(inputs));
     }
 
     rolloutOf(clusterId: string | undefined): Rollout {

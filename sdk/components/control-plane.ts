@@ -6,15 +6,20 @@ import { MkeControllerNode } from "../controller-node";
 import { Dependents } from "../dependents";
 import { type GetKubeconfigArgs, getKubeconfigOutput } from "../functions";
 import { declareIntent, declareTicket } from "../intent";
+import { linkOutput, linksOfControlPlane } from "../links";
 import { refuseSkippedRemoval } from "../options";
+import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
 import { driftOf } from "./drift";
 import { type Hosts, inItsPlace, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
 import { lift } from "../lift";
 import { ProgramError } from "../program-error";
+import { inheritedAliases } from "./aliases";
 import { Bootstrap } from "./bootstrap";
 import { confirmOtherControllers, requireNamedControllers } from "./empty-control-plane";
 import { validateComponent, validMinimum } from "./validate";
+
+const TYPE = "mke:index:ControlPlane";
 
 /** Controller inputs that apply to all hosts unless a host overrides them. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
@@ -46,6 +51,9 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
      * What to do when the control plane is destroyed. `fail` refuses to go below `cluster.minControllers`. `reset`
      * destroys the cluster and its data, removing the first host last. It applies to `pulumi destroy` and to deleting
      * the whole component, never to a run that still declares it. Run `pulumi up` to store a change first. Default `fail`.
+     *
+     * **Warning:** a control plane that is declared inside `apply` counts as deleted if that callback does not run, for example after a
+     * failure under `--continue-on-error`. Pass outputs as `hosts` instead, or set the resource option `protect`.
      */
     onDestroy?: "fail" | "reset";
     /**
@@ -86,7 +94,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         if (isEmpty) requireNamedControllers(name, args.cluster?.controllers);
         // Its nodes inherit these options.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
-        super("mke:index:ControlPlane", name, {}, opts);
+        super(TYPE, name, {}, opts);
         const {
             hosts,
             machine,
@@ -122,10 +130,18 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const place of places.slice(1))
             dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });
+        const isWholeCluster = namesNoOthers(args.cluster?.controllers, places);
+        const addresses = places.map(({ host }) => host);
+        const links = linksOfControlPlane(
+            ownerIn(`${name}-`, this),
+            addresses,
+            isWholeCluster ? undefined : args.cluster,
+        );
         declareIntent(this, {
             ...{ kind: "controller", name, places, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
-            isWholeCluster: namesNoOthers(args.cluster?.controllers, places),
+            isWholeCluster,
+            links,
             resetsOnDestroy: onDestroy === "reset",
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
@@ -143,12 +159,17 @@ export class MkeControlPlane extends sdk.ComponentResource {
             const node = new MkeControllerNode(
                 child,
                 nodeArgs,
-                sdk.mergeOptions(own, { parent: this, dependsOn: before() }),
+                sdk.mergeOptions(own, {
+                    parent: this,
+                    dependsOn: before(),
+                    ...inheritedAliases({ name, type: TYPE, opts }, "controller", key),
+                }),
             );
             nodes.set(key, node);
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = onceAllAreThere(cluster, [...nodes.values()]);
+        linkOutput(this.cluster, links);
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = driftOf(this.nodes);

@@ -7,6 +7,7 @@ import { ownerIn } from "../owner";
 import { ProgramError } from "../program-error";
 import { refuseUpdate } from "../refusal";
 import { sdk } from "../program-sdk";
+import { isMocked } from "../sdk-internals";
 
 const load = () =>
     require("../../provider/inspect/other-controllers") as typeof import("../../provider/inspect/other-controllers");
@@ -28,7 +29,7 @@ export function confirmOtherControllers(
     minControllers: pulumi.Input<number> | undefined,
 ): pulumi.Output<void> {
     const confirmed = sdk.output({ cluster, minControllers }).apply(async (known) => {
-        if (sdk.runtime.isDryRun() || "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {})) return;
+        if (sdk.runtime.isDryRun() || isMocked()) return;
         try {
             await load().requireOtherControllers({ name, prefix: ownerIn(`${name}-`, component), ...known });
         } catch (error) {

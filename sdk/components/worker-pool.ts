@@ -3,13 +3,17 @@ import { unavailableLimit } from "../../provider/model/pool";
 import type { MkeWorkerNodeArgs } from "../args";
 import { Dependents } from "../dependents";
 import { declareIntent } from "../intent";
+import { linksOf } from "../links";
 import { isDeclaredAlone } from "../manifest";
 import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
 import { MkeWorkerNode } from "../worker-node";
+import { inheritedAliases } from "./aliases";
 import { driftOf } from "./drift";
 import { type Hosts, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
 import { validateComponent } from "./validate";
+
+const TYPE = "mke:index:WorkerPool";
 
 /** Worker inputs that apply to all hosts unless a host overrides them. */
 type WorkerInputs = Omit<MkeWorkerNodeArgs, "host" | "cluster" | "pool">;
@@ -47,7 +51,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
 
     constructor(name: string, args: MkeWorkerPoolArgs, opts?: pulumi.ComponentResourceOptions) {
         validateComponent("worker", name, args);
-        super("mke:index:WorkerPool", name, {}, opts);
+        super(TYPE, name, {}, opts);
         const { hosts, machine, maxUnavailable, strategy, ...shared } = args;
         const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
         const inPlace = strategy === "in-place";
@@ -64,10 +68,14 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             });
         const places = inPlace ? listed : listed.map(onMachine);
         Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
-        declareIntent(this, { kind: "worker", name, places, opts, settings: shared });
+        declareIntent(this, { kind: "worker", name, places, opts, settings: shared, links: linksOf(args.cluster) });
         for (const place of places) {
             const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(place) : place;
-            const options = sdk.mergeOptions(own, { parent: this, dependsOn: before() });
+            const options = sdk.mergeOptions(own, {
+                parent: this,
+                dependsOn: before(),
+                ...inheritedAliases({ name, type: TYPE, opts }, "worker", key),
+            });
             nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
         }
         if (places.length === 0) void warnIfUnseen(name);

@@ -1,14 +1,17 @@
-/** Rules that judge a delete by the rest of its run. A run that declares nothing, such as `destroy`, passes all of them. */
+/** Rules that judge a delete by the rest of its run. In a run that declares nothing, such as `destroy`, only a failure counts. */
 import { defined } from "../../basics/defined";
-import type { ClusterFacts } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { isServing } from "../state/dead";
+import { droppedAmong } from "../state/departing";
+import { belongingTo, notJoined, type Surroundings } from "../state/joined";
+import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { isOtherMachine } from "../state/identity";
 import { shortList } from "../../basics/text";
 import { shareAddress } from "../../model/addresses";
 import { kindOf, type Role } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
-import type { DeclaredNode } from "../../model/manifest";
+import type { DeclaredNode, Failure } from "../../model/manifest";
 import { partsOf, urnOf } from "../../model/owner";
 import { END_DELIBERATELY } from "../../model/refusals";
 import { type Refusal, refuse } from "./refusal";
@@ -16,7 +19,10 @@ import { type Refusal, refuse } from "./refusal";
 /** A stored node that the engine deletes, and the current program. */
 export interface DeleteInRun {
     readonly node: DepartingNode & { readonly role: Role; readonly clusterId?: string | undefined };
+    /** The controllers in its stored inputs. */
+    readonly controllers: readonly string[];
     readonly declared: readonly DeclaredNode[];
+    readonly failures: readonly Failure[];
     /** The declared resource that replaces the node. */
     readonly successor: DeclaredNode | undefined;
     /** The delete precedes the create of the node's own successor. */
@@ -38,7 +44,7 @@ export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: Remo
     return (
         refuseUnregistered(run) ??
         (isAffected ? refuseListedHost(run) : undefined) ??
-        (serves ? refuseWithoutSuccessor(run) : undefined) ??
+        (serves ? refuseErasing(run, cluster) : undefined) ??
         (isLast ? refuseEndOfCluster(run) : undefined)
     );
 }
@@ -85,12 +91,14 @@ function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteI
     const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && namesMachine(one, node));
     if (other === undefined) return undefined;
     const alias = JSON.stringify(urnOf(node.owner, kindOf(node.role)));
+    // Both resources are in the state, so no alias can link them.
+    const reclaim = "That resource had the node before: run `pulumi up --refresh` to give it back. ";
     const rename =
         `If the resource was renamed, give it the option \`aliases: [${alias}]\`, or give its component an alias. ` +
         'To move the running node to that resource, set `adopt: "takeOver"` there. ';
     return guard(
         `the program still lists this host, as the ${other.kind} ${nameOf(other)}`,
-        (other.kind === kindOf(node.role) ? rename : "") +
+        (other.kind === kindOf(node.role) ? (other.progress === "joined" ? reclaim : rename) : "") +
             "To erase the host and reuse it, remove it from the program for one `pulumi up`, then add it again.",
     );
 }
@@ -102,26 +110,77 @@ function namesMachine({ host, machineId, progress }: DeclaredNode, node: Departi
     return machineId === node.machineId && (hasAddress || progress !== "joined");
 }
 
-/** For a node that is serving (safety.md 31). A broken one may go, because it can be what blocks its successor. */
-function refuseWithoutSuccessor(run: DeleteInRun): Refusal | undefined {
-    const missing = successorsOf(run).filter(({ progress }) => progress === "pending");
-    if (missing.length === 0) return undefined;
-    const names = shortList(missing.map(nameOf));
-    return guard(
-        `it stays in the cluster, because ${names} did not join`,
-        `Fix that failure and run \`pulumi up\` again. To remove this node without a successor, delete ${names} from the program.`,
+/** May this healthy node be erased now (safety.md 31)? A broken one may always go, because it can be what blocks its successor. */
+function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
+    const surroundings = surroundingsOf(run, cluster);
+    // The successors of delete-first replacements cannot have joined yet; they take turns instead (safety.md 32).
+    if (run.isDeletedFirst) return refuseAfterFailure(run.failures, surroundings);
+    return (
+        refuseWithoutSuccessor(run, surroundings) ??
+        refuseAfterFailure(run.failures, surroundings) ??
+        refuseDoomedEnd(run, cluster)
     );
 }
 
-/** A list of hosts does not say which new host replaces which old one, and neither do separate controller resources. */
-function successorsOf({ node, declared, successor, isDeletedFirst, component }: DeleteInRun): DeclaredNode[] {
-    if (isDeletedFirst) return [];
-    if (successor !== undefined) return [successor];
-    if (node.role !== "worker") return declared.filter((one) => mayBeControllerOf(node.clusterId, one));
-    return component === undefined ? [] : declared.filter((one) => one.component === component);
+function surroundingsOf({ node, controllers, declared }: DeleteInRun, cluster: ClusterFacts): Surroundings {
+    return { cluster, clusterId: node.clusterId, controllers, declared };
 }
 
-function nameOf({ owner }: DeclaredNode): string {
+function refuseAfterFailure(failures: readonly Failure[], surroundings: Surroundings): Refusal | undefined {
+    const failure = failures.length === 0 ? undefined : failures.find(belongingTo(surroundings));
+    if (failure === undefined) return undefined;
+    return guard(
+        `it stays in the cluster, because the operation on ${nameOf(failure)} has failed`,
+        "Fix that failure, or revert the change that caused it, and run the command again.",
+    );
+}
+
+/** Nothing says which new node succeeds which old one, so all of its kind must have joined, and its own successor in any cluster. */
+function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: Surroundings): Refusal | undefined {
+    const own = successor?.progress === "pending" ? [successor] : [];
+    const missing = [...new Set([...own, ...notJoined(kindOf(node.role), surroundings)])];
+    if (missing.length === 0) return undefined;
+    const names = shortList(missing.map(nameOf));
+    const isUnchecked = missing.some(({ progress }) => progress === "declared");
+    const fix = isUnchecked
+        ? "Fix any failure above, and run `pulumi up` without `--target` or `--exclude`."
+        : "Fix that failure and run `pulumi up` again.";
+    return guard(
+        `it stays in the cluster, because ${names} did not join`,
+        `${fix} To remove this node without a successor, delete ${names} from the program.`,
+    );
+}
+
+/** If the program drops every controller but the last one could not leave, the first is refused already (safety.md 24). */
+function refuseDoomedEnd(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
+    const { node, declared, successor, component } = run;
+    if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
+        return undefined;
+    const departures = { declared, named: [] };
+    const controllers = droppedAmong("controller", recordedControllers(cluster, []), node.owner, departures);
+    const leaving = controllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
+    if (!cluster.members.every(({ id }) => leaving.some(({ memberId }) => memberId === memberIdToHex(id))))
+        return undefined;
+    const workers = droppedAmong("worker", recordedWorkers(cluster), node.owner, departures);
+    const gone = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
+    const staying = cluster.nodes.map(({ name }) => name).filter((name) => !gone.has(name));
+    const mayEnd = leaving.some(({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy);
+    if (staying.length === 0 && mayEnd) return undefined;
+    const why = mayEnd ? `other Nodes remain: ${shortList(staying)}` : 'its `onDestroy` is not "reset"';
+    return guard(
+        `the program drops every controller, but the last one could not be removed, because ${why}`,
+        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${END_DELIBERATELY}`,
+    );
+}
+
+/** For any operation that has not begun (safety.md 18). */
+export function refuseAfterCancel(isCancelled: boolean): Refusal | undefined {
+    if (!isCancelled) return undefined;
+    const advice = "Run the command again to continue, or revert the program.";
+    return { ...refuse("the run was cancelled before this node's turn", []), stage: "waiting for its turn", advice };
+}
+
+function nameOf({ owner }: Failure): string {
     return JSON.stringify(partsOf(owner).name);
 }
 

@@ -25,7 +25,7 @@ export async function joinOverlapping(node: Node, options: JoinOptions): Promise
     const { voter, isYielded } = turn;
     if (voter === undefined || isYielded !== true) return first;
 
-    const resumed: Node = { ...newNode(run, inputs, first.found), isStarting: true };
+    const resumed: Node = { ...newNode(run, inputs, first.found), isStarting: true, isUnderway: true };
     const complete = async (): Promise<Joined> => {
         await withSession(resumed, ({ cluster }) => waitForNode({ ...voter, cluster, held: NO_LOCK }));
         resumed.isStarting = false;

@@ -1,13 +1,17 @@
 /** Replacements that remove a node before its successor joins (safety.md 32). */
+import { refusedBy } from "../../decide/plans/refusal";
+import { checkRunGuards } from "../../decide/plans/run-guards";
 import { withLogins } from "../../inputs/controllers";
 import type { GivenInputs, NodeInputs } from "../../model/inputs";
 import { unavailableLimit } from "../../model/pool";
 import type { Turn } from "../../run/replacement-turns";
 import type { Run } from "../../run/run";
 import type { NodeOutputs } from "../../state/outputs";
-import { newNode } from "../reconcile/session";
+import { gatherSharedFacts } from "../reconcile/facts";
+import { newNode, withSession } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { checkSuccessor, servesNow } from "./check-successor";
+import { deleteInRun } from "./delete-in-run";
 
 /**
  * For `diff`, in an update. Under `--continue-on-error` the engine never exits after a failed delete-first delete, whereas an error
@@ -16,6 +20,11 @@ import { checkSuccessor, servesNow } from "./check-successor";
 export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
     const turn = await checkedTurn(run, old);
     if (turn?.limit !== undefined && run.program.isLastOfComponent(old)) await run.turns.awaitRoom(turn);
+    if (run.program.failures.length === 0) return;
+    const node = newNode(run, run.removalInputs(old), old);
+    const { cluster } = await withSession(node, (session) => gatherSharedFacts(session, "remove"));
+    const refusal = checkRunGuards(deleteInRun(run, old), { host: undefined, cluster, isLast: false });
+    if (refusal !== undefined) throw refusedBy(refusal, old.host);
 }
 
 /** Runs a removal. If it precedes the node's own successor, it waits for its turn and requires that the successor can join. */

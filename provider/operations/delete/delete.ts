@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
-import { ConnectionError, RefusedError } from "../../basics/errors";
+import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
-import { checkRunGuards, type DeleteInRun, refuseEndOfCluster } from "../../decide/plans/run-guards";
+import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
 import { type Facts, withoutDead } from "../../decide/tasks/facts";
 import {
     blockersOf,
@@ -14,7 +14,6 @@ import {
     isLastController,
 } from "../../decide/tasks/remove";
 import { kindOf, type NodeInputs } from "../../model/inputs";
-import { keyIn } from "../../model/intent";
 import { endCluster } from "../../pipelines/end-cluster";
 import { withLogin } from "../../run/permissions";
 import type { Component } from "../../run/program";
@@ -32,6 +31,13 @@ import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
 import { removedAfterEnd, resetAlone, withStateDeleteAdvice } from "./after-end";
 import { beforeSuccessor } from "./delete-first";
+import { deleteInRun } from "./delete-in-run";
+
+/** A failed delete cannot store anything, so the state still shows a healthy node. */
+const KEEPING_NEEDS_REFRESH =
+    "To keep this node after all, put it back into the program and run `pulumi up --refresh`: a plain `up` would not repair it.";
+const ENGINE_MAY_HANG =
+    "With `--continue-on-error`, Pulumi does not exit after this failure: press Ctrl-C once no operation is running.";
 
 type DeletePlan = RemovePlan | EndOfCluster;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
@@ -44,7 +50,18 @@ type NodeToDelete = StoredNode & { inputs: NodeInputs };
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
-    await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node)));
+    await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
+        (error: unknown) => {
+            throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
+        },
+    );
+}
+
+function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
+    const mayHang = run.program.deletedFirst(state) !== undefined && !run.isCancelled;
+    const hasChanged = progress.hostChanged || (progress.begun && !(error instanceof RefusedError));
+    const advice = [...(hasChanged ? [KEEPING_NEEDS_REFRESH] : []), ...(mayHang ? [ENGINE_MAY_HANG] : [])];
+    return advice.length === 0 ? error : error.advising(advice.join(" "));
 }
 
 async function deleteNode(node: NodeToDelete): Promise<void> {
@@ -60,11 +77,15 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
 }
 
 function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
+    const { run, state } = node;
     let postponed: (() => Promise<void>) | undefined;
     return {
         action: "remove",
         plan: (facts) => planDelete(node, facts),
-        onPlanned: (facts) => void (node.blockedBy = blockersOf(facts)),
+        onPlanned: (facts, plan) => {
+            node.blockedBy = blockersOf(facts);
+            node.recheck = () => (plan.kind === "leave-alone" ? undefined : guardDelete(node, facts));
+        },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             await removeNode({ ...round, plan }, { postpone: (reset) => void (postponed = reset) });
@@ -72,7 +93,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         },
         afterLock: () => postponed?.(),
         abandon: (refusal) => {
-            const guard = refuseEndOfCluster(deleteInRun(node));
+            const guard = refuseEndOfCluster(deleteInRun(run, state));
             if (guard !== undefined) throw refusedBy(guard, node.state.host);
             return resetAlone(node, refusal);
         },
@@ -88,7 +109,7 @@ function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone
     const decide = (facts: Facts): DeletePlan | LeaveAlone | Refusal => {
         const own = decideDelete(facts);
         if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(facts.inputs)].join("; ") };
-        return checkRunGuards(deleteInRun(node), { ...facts, isLast: isLastController(facts) }) ?? own;
+        return guardDelete(node, facts) ?? own;
     };
     if (!isHealthyMember(current)) return decide(current);
     const succession = { ...successionOf(run, current, droppingComponent(node)), lifecycle: state.lifecycle ?? {} };
@@ -111,16 +132,8 @@ function droppingComponent({ run, state, inputs }: NodeToDelete): Component | un
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
-function deleteInRun({ run: { program }, state: node }: NodeToDelete): DeleteInRun {
-    // A component without hosts appears only in the manifest.
-    const group = program.groups().find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
-    return {
-        node,
-        declared: program.nodes(),
-        successor: program.resourceOf(node),
-        isDeletedFirst: program.deletedFirst(node) !== undefined,
-        component: (program.droppedBy(node) ?? group)?.prefix,
-    };
+function guardDelete({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {
+    return checkRunGuards(deleteInRun(run, state), { ...facts, isLast: isLastController(facts) });
 }
 
 /** The last controller is its own helper, and removing it destroys the cluster (safety.md 24). */

@@ -5,7 +5,8 @@ import { isHeld, recordLeft } from "../../lock/peek";
 import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { helperRemoved } from "../../run/in-flight";
-import type { End } from "./retry-policy";
+import { requireGoAhead } from "./go-ahead";
+import { type End, isConnectionLost } from "./retry-policy";
 import { clusterElsewhere, type Session } from "./session";
 
 /**
@@ -22,9 +23,31 @@ export function underLock<T>(
 ): Promise<End<T>> {
     const proceed = (): void => {
         if (session.isHelperRemoved()) throw helperRemoved(session.cluster.helper.address);
+        requireGoAhead(session.node, session.node.progress.begun);
     };
     const request = lockRequest(session, lockOf(session.inputs, nodeName, machineId));
     return withLock({ ...request, proceed }, action).finally(forgetViews);
+}
+
+/** Runs the action in a slot of the pool, or in a drain slot. A failure is recorded before the next node gets the slot. */
+export function inSlot<T>(
+    session: Session,
+    kind: LockKind,
+    hasBegun: boolean,
+    action: (held: HeldLock) => Promise<T>,
+): Promise<T> {
+    const { node, run, inputs, cluster } = session;
+    const proceed = (): void => requireGoAhead(node, hasBegun);
+    return withLock({ ...lockRequest(session, kind), proceed }, async (held) => {
+        proceed();
+        try {
+            return await action(held);
+        } catch (error) {
+            // After a lost connection, the operation may still succeed through another helper.
+            if (!isConnectionLost(error)) run.program.failed(inputs, cluster.helperFacts.clusterId);
+            throw error;
+        }
+    });
 }
 
 export function lockRequest(session: Session, kind: LockKind): LockRequest {

@@ -12,6 +12,7 @@ import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, quietSince, untilEnded } from "../../run/in-flight";
 import { connect } from "./connect";
 import { gatherFacts, type LockFacts } from "./facts";
+import { requireGoAhead } from "./go-ahead";
 import { isChanging, leftToLock, recordInLock, underLock } from "./locks";
 import { deadNodeOf, removalOfDead } from "./remove-dead";
 import { type End, Retries, retryAfter } from "./retry-policy";
@@ -40,6 +41,7 @@ export async function repeat<T>(
     const retries = new Retries(purpose, logOf(node.inputs));
     for (;;) {
         await requireEngine("looking for the cluster");
+        if (purpose === "change") requireGoAhead(node, node.progress.begun);
         const session = await connect(node, purpose, retries.ownAddresses, abandon);
         const end = "cluster" in session ? await runRound(session, round) : session;
         if ("done" in end) return end.done;
@@ -99,6 +101,7 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
             if (plan.passesWithOthers !== true || isQuiet()) return { refused: plan };
             return { again: "others-changed", error: refusedBy(plan, node.inputs.host) };
         }
+        requireGoAhead(node, node.progress.begun);
         const { removeFirst: dead = [] } = plan;
         if (dead.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
         await task.beforeRemovingDead?.({ session, facts, plan, held });

@@ -7,13 +7,12 @@ import { defined } from "../../basics/defined";
 import { directoriesToStore, inputsOnHost } from "../../decide/host/layout";
 import { awayIn, mostAway } from "../../decide/state/pool";
 import { hasBegun } from "../../decide/tasks/facts";
-import { withLock } from "../../lock";
 import { shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type PoolInputs } from "../../model/inputs";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
-import { lockRequest } from "./locks";
+import { inSlot } from "./locks";
 import type { Session } from "./session";
 import type { Round } from "./task";
 
@@ -31,14 +30,18 @@ export interface PoolRound<P = unknown> extends Round<P> {
 }
 
 /** Runs the action while the node holds a slot of its pool, if it has a pool. */
-export function whileAway<T>(round: Omit<PoolRound, "plan">, action: () => Promise<T>): Promise<T> {
+export function whileAway<T>(
+    round: Omit<PoolRound, "plan">,
+    action: () => Promise<T>,
+    wasChanged = round.session.node.progress.begun,
+): Promise<T> {
     const { session, facts, isPooled = false, hasSlot, departing = [] } = round;
     const { role, pool = isPooled && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
     if (pool === undefined || hasSlot === true) return action();
     const others = async (): Promise<readonly string[]> =>
         awayIn(pool.name, await session.cluster.kube.nodes()).filter((name) => !departing.includes(name));
     const limit = mostAway(pool, facts.nodeName, facts.cluster.nodes);
-    return withLock(lockRequest(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }), action);
+    return inSlot(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }, wasChanged, action);
 }
 
 /** Starts the node's progress afresh, except for the record of whether it has been changed. */
@@ -53,8 +56,9 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
         ...{ clusterFacts: facts.cluster, nodeName: facts.nodeName, peerAddress: facts.peerAddress },
         begunBefore: begun || hasBegun(facts),
         backups: run.backupsOf(cluster.helperFacts.clusterId),
-        takingTurnToDrain: (action) => withLock(lockRequest(session, { drain: inputs.drain.concurrency }), action),
-        whileAway: (action) => whileAway(round, action),
+        takingTurnToDrain: (action) =>
+            inSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
+        whileAway: (action) => whileAway(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
     };
 }

@@ -12,6 +12,7 @@ import { connectCluster } from "../../cluster/helper";
 import { unlessLost } from "../../cluster/lost-hosts";
 import { controllersNamedBy } from "../../cluster/named-controllers";
 import { glanceAt } from "../../cluster/shared-controller";
+import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
 import { addressesOf } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
@@ -45,6 +46,10 @@ export interface Node extends TrackedNode {
     usesCurrentLogin?: boolean;
     /** Hosts of the dead nodes whose removal this operation has attempted. */
     readonly removedFirst: string[];
+    /** It continues an operation that has changed the node in this run. */
+    readonly isUnderway?: true;
+    /** Repeats the part of its plan that the run's other operations can invalidate while it queues. */
+    recheck?: () => Refusal | undefined;
 }
 
 export type StoredNode = Node & { readonly state: NodeOutputs };

@@ -25,7 +25,9 @@ const controller = (more: Partial<DeclaredNode> = {}) => declared({ kind: "contr
 function verdict(role: "worker" | "controller", run: Partial<DeleteInRun>, facts: Partial<RemovalFacts> = {}): string {
     const base = {
         node: { ...NODE, role },
+        controllers: [],
         declared: [],
+        failures: [],
         successor: undefined,
         isDeletedFirst: false,
         component: undefined,

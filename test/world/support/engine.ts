@@ -112,6 +112,11 @@ export class Engine {
         await this.stack.cancel();
     }
 
+    /** As one Ctrl-C. */
+    interrupt(): void {
+        for (const { pid } of this.processes().filter(({ kind }) => kind === "cli")) process.kill(pid, "SIGINT");
+    }
+
     /** The CLI that runs for this stack now, and what it or an earlier one started. */
     processes(): EngineProcess[] {
         return processesWith(`PULUMI_BACKEND_URL=${backendOf(this.folder)}`);

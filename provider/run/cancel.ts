@@ -1,0 +1,19 @@
+import { onCancel } from "../basics/cancellation";
+import { isOperating } from "../basics/engine";
+import { prefixedLog } from "../basics/log";
+import type { Run } from "./run";
+
+const CANCELLED = "Ctrl-C: nodes that have begun will finish, and no other node begins";
+const UNOBSERVED =
+    "warning: in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
+
+/** Makes Ctrl-C stop the operations that have not begun (safety.md 18). */
+export function stopOnCancel(run: Run): void {
+    const log = prefixedLog("pulumi-mke");
+    const isObserved = onCancel(() => {
+        // The engine also sends `Cancel` when it shuts down.
+        if (isOperating() && !run.isCancelled) log.line(CANCELLED, "quiet");
+        run.isCancelled = true;
+    });
+    if (!isObserved) log.line(UNOBSERVED, "quiet");
+}

@@ -1,0 +1,25 @@
+/** What the program shows about a group's cluster without resolving any output; see `Links` in `provider/model/manifest.ts`. */
+import { bagOf } from "../provider/model/bag";
+import type { Links } from "../provider/model/manifest";
+import { sdk } from "./program-sdk";
+
+const byOutput = new WeakMap<object, Links>();
+
+/** Nodes that are given this `cluster` output belong to the same cluster as its control plane. */
+export function linkOutput(cluster: object, links: Links | undefined): void {
+    if (links !== undefined) byOutput.set(cluster, links);
+}
+
+export function linksOf(cluster: unknown): Links | undefined {
+    if (sdk.Output.isInstance(cluster)) return byOutput.get(cluster);
+    const { controllers } = bagOf(cluster);
+    if (!Array.isArray(controllers)) return undefined;
+    const hosts = controllers.map((one: unknown) => (typeof one === "string" ? one : bagOf(one)["host"]));
+    return hosts.every((host) => typeof host === "string") ? hosts : undefined;
+}
+
+/** `others`: its `cluster` input, if that names controllers besides its own hosts. */
+export function linksOfControlPlane(prefix: string, hosts: readonly unknown[], others: unknown): Links | undefined {
+    const named = others === undefined ? [] : linksOf(others);
+    return named && [prefix, ...hosts.filter((host) => typeof host === "string"), ...named];
+}

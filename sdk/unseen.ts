@@ -1,0 +1,49 @@
+/**
+ * Under `--continue-on-error` the engine skips every node that depends on a failed machine, and then runs the deletes. If it has skipped all
+ * nodes that carry the manifest, the provider would take the run for a `destroy`. A resource without dependencies then delivers the manifest.
+ */
+import { createHash } from "node:crypto";
+import type * as pulumi from "@pulumi/pulumi";
+import { sdk } from "./program-sdk";
+import { internalsOf, isMocked } from "./sdk-internals";
+import { manifestStub } from "./stub";
+
+/** The nodes that one manifest lists. */
+export class Delivery {
+    private waiting = 0;
+    private hasArrived = false;
+    private isNodeMissing = false;
+
+    /** `name`: unique among the program's manifests, and the same in every run. */
+    constructor(private readonly content: () => { readonly name: string; readonly intent: pulumi.Inputs }) {}
+
+    watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, isCarrier: boolean): void {
+        if (sdk.runtime.isDryRun() || isMocked()) return;
+        this.waiting += 1;
+        const settle = async (): Promise<void> => {
+            await internalsOf(node.urn).promise();
+            // An inline program ends with its last registration, unless it is kept alive for one more.
+            setImmediate(sdk.runtime.rpcKeepAlive());
+            // The outputs of a skipped node are unknown, and so is the ID of one that was not created.
+            const [exists, hasRun] = await Promise.all([internalsOf(node.id).isKnown, internalsOf(node.host).isKnown]);
+            this.isNodeMissing ||= !exists;
+            this.hasArrived ||= isCarrier && exists && hasRun;
+            this.waiting -= 1;
+            if (this.waiting === 0 && this.isNodeMissing && !this.hasArrived) this.deliver();
+        };
+        // A node that fails to register reports that itself.
+        settle().catch(() => undefined);
+    }
+
+    private deliver(): void {
+        const { name, intent } = this.content();
+        new Manifest(`unjoined-nodes-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`, intent);
+    }
+}
+
+/** Changes nothing. The next run that needs no such delivery deletes it from the state. */
+class Manifest extends sdk.dynamic.Resource {
+    constructor(name: string, intent: pulumi.Inputs) {
+        super(manifestStub, name, { intent }, {}, "mke", "Manifest");
+    }
+}
