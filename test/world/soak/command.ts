@@ -19,6 +19,10 @@ export interface UpOptions {
     readonly continueOnError?: boolean;
     /** As `--target`: the provider receives no call for other resources. */
     readonly targets?: readonly string[];
+    /** Resources whose machine fails to be created. The engine skips them without a `check`. */
+    readonly withoutMachine?: readonly string[];
+    /** Called when a step has failed. */
+    readonly onFailure?: () => void;
     readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -29,6 +33,7 @@ export class Command {
     readonly end: Promise<void>;
     stop: () => void = () => undefined;
     isKilled = false;
+    isCancelled = false;
     private planning: Promise<unknown> = Promise.resolve();
 
     constructor(
@@ -56,7 +61,8 @@ export class Command {
 
     /** The engine lets running steps finish and starts no new ones. `--continue-on-error` does not cover `check` and `diff`. */
     get isAborted(): boolean {
-        const { continueOnError = false } = this.options;
+        const { continueOnError = false, withoutMachine = [] } = this.options;
+        if (this.isCancelled || (withoutMachine.length > 0 && !continueOnError)) return true;
         return (
             this.isKilled || this.failures.some(({ what }) => !continueOnError || what === "check" || what === "diff")
         );

@@ -267,8 +267,23 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a node is removed although its successor failed to join",
-        edits: [does(RUN_GUARDS, "refuseWithoutSuccessor", "return undefined;")],
+        edits: [does(RUN_GUARDS, "refuseErasing", "return undefined;")],
         in: { ...WITH_WORKERS, slips: /pool: a successor/ },
+    },
+    {
+        what: "a node is removed although its successor has no machine",
+        edits: [does("decide/state/joined", "notJoined", "return [];")],
+        in: { ...WITH_WORKERS, slips: /a new pool .* a machine fails/ },
+    },
+    {
+        what: "removals go on after one has failed",
+        edits: [does(RUN_GUARDS, "refuseAfterFailure", "return undefined;")],
+        in: { ...WITH_WORKERS, slips: /shrinks .* a drain fails/ },
+    },
+    {
+        what: "queued nodes begin after Ctrl-C",
+        edits: [does(RUN_GUARDS, "refuseAfterCancel", "return undefined;")],
+        in: { ...WITH_WORKERS, slips: /(shrinks|reinstalled).* Ctrl-C/ },
     },
     {
         what: "a run that declares a control plane destroys its cluster",

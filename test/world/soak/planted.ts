@@ -1,5 +1,7 @@
-import { Life } from "./life";
+import { EDITS_WITH_INCIDENTS } from "./incident-catalogue";
+import { Life, type LifeReport, type Lot } from "./life";
 import { PLANTED, type Planted } from "./planted-faults";
+import { SLIPS } from "./slip-catalogue";
 import { SlipLife } from "./slips";
 
 /** How one planted fault fared. */
@@ -33,10 +35,13 @@ export async function runPlanted(
         const { what } = planted;
         const first = seed ?? planted.seed ?? 1;
         const lives = { planted, operations: 0 };
-        const mode = planted.in.slips === undefined ? Life : SlipLife;
+        const live = (lot: Lot): Promise<LifeReport> =>
+            planted.in.slips === undefined
+                ? Life.live(lot, lives)
+                : SlipLife.live(lot, lives, [...SLIPS, ...EDITS_WITH_INCIDENTS]);
         // The seeds do not depend on the other faults, so that `--only` repeats a trial.
         for (let at = 0; lives.operations < operations; at += 1) {
-            const { violations } = await mode.live({ seed: first + at, place: place++ }, lives);
+            const { violations } = await live({ seed: first + at, place: place++ });
             if (violations.length > 0)
                 return { what, operations: lives.operations, seen: `${violations[0]} (seed ${first + at})` };
         }

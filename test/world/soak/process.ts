@@ -28,6 +28,7 @@ const compiled = new Map<string, Loaded>();
  * it can be suspended.
  */
 export class ProviderProcess {
+    readonly run: Run;
     private readonly modules = new Map<string, { exports: unknown }>();
     /** What waits for it to go on; undefined: it runs. */
     private held: (() => void)[] | undefined;
@@ -45,7 +46,7 @@ export class ProviderProcess {
         });
         const { nodeProvider: make } = this.load("node-provider") as { nodeProvider: typeof nodeProvider };
         const { Run: OneRun } = this.load("run/run") as { Run: new () => Run };
-        const run = new OneRun();
+        const run = (this.run = new OneRun());
         const made = { controller: make("controller", run), worker: make("worker", run) };
         this.ofKind = (kind) => made[kind];
     }

@@ -1,4 +1,5 @@
 import type { Dice } from "./dice";
+import type { IncidentKind } from "./incident";
 import { type ComponentText, type Kind, KINDS, type ProgramText } from "./slip-program";
 
 /** An edited program, and what else is wrong while it runs. */
@@ -6,6 +7,8 @@ export interface Attempt {
     readonly text: ProgramText;
     /** A machine that cannot join: it is off, or it fails to install the service after files were copied to it. */
     readonly fault?: { readonly machine: string; readonly how: "is off" | "cannot install" };
+    /** The edit is valid, but its run goes wrong. */
+    readonly incident?: IncidentKind;
     /** A program that the user may run instead of reverting, once the fault is repaired. */
     readonly correction?: ProgramText;
     /** The edit is intended and valid, so one `up` must carry it out. */
@@ -30,7 +33,7 @@ function forBoth(title: string, make: Make): Slip[] {
     return KINDS.map((kind) => ({ title: `${kind}: ${title}`, make: (text, means) => make(text, means, kind) }));
 }
 
-function edit(text: ProgramText, kind: Kind, change: Partial<ComponentText>): ProgramText {
+export function edit(text: ProgramText, kind: Kind, change: Partial<ComponentText>): ProgramText {
     return { ...text, [kind]: { ...text[kind], ...change } };
 }
 
@@ -49,7 +52,7 @@ function failingSuccessor(how: NonNullable<Attempt["fault"]>["how"]): Make {
 }
 
 /** Changes an input that replaces every node delete-first. */
-function reinstall(text: ProgramText, { dice }: Means, kind: Kind): ProgramText {
+export function reinstall(text: ProgramText, { dice }: Means, kind: Kind): ProgramText {
     const word = `x${dice.word(4).toLowerCase()}`;
     const change = dice.pick([{ triggers: [word] }, { dataDir: `/srv/${word}` }, { namePrefix: `${kind}-${word}` }]);
     return edit(text, kind, { installation: { ...text[kind].installation, ...change } });

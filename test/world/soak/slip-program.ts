@@ -13,6 +13,8 @@ export interface ComponentText {
     readonly hosts: readonly (readonly [key: string, machine: string])[];
     /** Changing one of these replaces every node on its own machine, delete-first. `namePrefix` sets each `nodeName`. */
     readonly installation: { readonly triggers?: string[]; readonly dataDir?: string; readonly namePrefix?: string };
+    /** Changing them restarts k0s. */
+    readonly installFlags?: string[];
     readonly strategy?: "in-place";
     /** Requires more disk than any machine has, so that no host can join. */
     readonly failsPreflight?: boolean;
@@ -81,7 +83,7 @@ export function* declare(text: ProgramText, cluster: Cluster): Generator<Resourc
 }
 
 function argsOf(component: ComponentText, { sim, ofNode, hostOf }: Cluster) {
-    const { isKeyed, installation, strategy, failsPreflight, mistake } = component;
+    const { isKeyed, installation, strategy, failsPreflight, mistake, installFlags } = component;
     const { namePrefix, ...shared } = installation;
     const entries = component.hosts.map(([key, machine]) => {
         const host = mistake === "undefined host" ? (undefined as never) : hostOf(machine);
@@ -97,6 +99,7 @@ function argsOf(component: ComponentText, { sim, ofNode, hostOf }: Cluster) {
         timeouts: { connect: 20 },
         ...ofNode,
         ...shared,
+        ...(installFlags !== undefined && { installFlags }),
         ...(strategy !== undefined && { strategy }),
         ...(failsPreflight === true && { preflight: { minDiskMiB: 10 ** 7 } }),
         hosts: mistake === "promise" ? (Promise.resolve(hosts) as never) : hosts,

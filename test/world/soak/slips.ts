@@ -2,13 +2,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Cluster, newCluster } from "./cluster";
 import { differences } from "./convergence";
 import { Dice, diceOf } from "./dice";
+import { Incident, type IncidentKind } from "./incident";
 import { Judge } from "./judge";
 import type { LifeReport, Lives, Lot } from "./life";
 import { tryRegister } from "./sdk-program";
 import { type Attempt, type Slip, SLIPS } from "./slip-catalogue";
 import { SlipInvariants } from "./slip-invariants";
 import { type ComponentText, declare, describeProgram, entriesOf, type Kind, type ProgramText } from "./slip-program";
-import { Stack } from "./stack";
+import { Stack, type UpOptions } from "./stack";
 
 const ROUNDS = 3;
 const MOST_NODES = 3;
@@ -34,12 +35,14 @@ export class SlipLife {
     private readonly unused: Record<Kind, string[]>;
     /** The last program that converged. */
     private text: ProgramText;
+    private incident: Incident | undefined;
 
     private constructor(
         private readonly cluster: Cluster,
         private readonly stack: Stack,
         private readonly dice: Dice,
         private readonly lives: Lives,
+        private readonly catalogue: readonly Slip[],
     ) {
         const { sim, controllers, workers, running, about } = cluster;
         const isBlank = (name: string): boolean => !running.includes(name);
@@ -51,17 +54,22 @@ export class SlipLife {
         sim.onEvent((event) => {
             this.judge.saw(event);
             this.invariants.saw(event);
+            this.incident?.saw(event);
         });
     }
 
-    static async live({ seed, place, without = new Set(), eras = [] }: Lot, lives: Lives): Promise<LifeReport> {
+    static async live(
+        { seed, place, without = new Set(), eras = [] }: Lot,
+        lives: Lives,
+        catalogue = SLIPS,
+    ): Promise<LifeReport> {
         const dice = new Dice(seed, without);
         const size = { controllers: dice.pick([1, 1, 2, MOST_NODES, MOST_NODES]), workers: dice.pick([1, 2, 2, 3]) };
         const given = { seed, place, eras, ...size, spare: ROUNDS * MOST_NODES, ...lives.planted?.in };
         const cluster = await newCluster(diceOf(seed, -1), given);
         try {
             const stack = new Stack(`slips${seed}`, await cluster.sim.anotherBastion(), lives.planted?.edits ?? []);
-            return await new SlipLife(cluster, stack, dice, lives).run(seed);
+            return await new SlipLife(cluster, stack, dice, lives, catalogue).run(seed);
         } finally {
             cluster.sim.onEvent(undefined);
             await cluster.sim.close();
@@ -74,7 +82,7 @@ export class SlipLife {
 
     private async run(seed: number): Promise<LifeReport> {
         const { dice, judge, trace, struck } = this;
-        const slips = SLIPS.filter(({ title }) => this.lives.planted?.in.slips?.test(title) ?? true);
+        const slips = this.catalogue.filter(({ title }) => this.lives.planted?.in.slips?.test(title) ?? true);
         await this.converge("the first program", this.text);
         for (let round = 0; round < ROUNDS && this.isSound; round += 1) {
             // Consecutive seeds walk through the catalogue, so that a short run covers it.
@@ -95,18 +103,37 @@ export class SlipLife {
         }
     }
 
-    private async play(title: string, { text, fault, correction, isDeliberate }: Attempt): Promise<void> {
+    private async play(title: string, { text, fault, incident, correction, isDeliberate }: Attempt): Promise<void> {
         const { dice, text: original } = this;
         const runs = dice.pick(RUNS);
         const next = correction !== undefined && dice.chance(0.5) ? correction : original;
         if (isDeliberate === true) {
             await this.converge(title, text, runs[0]);
+        } else if (incident !== undefined) {
+            await this.goWrong(title, text, incident, runs[0]);
         } else {
             const repair = this.inject(fault);
             for (const continueOnError of runs) if (this.isSound) await this.up(title, text, continueOnError);
             repair();
         }
         if (this.isSound) await this.converge(next === original ? "reverted" : "corrected", next);
+    }
+
+    private async goWrong(
+        title: string,
+        after: ProgramText,
+        kind: IncidentKind,
+        continueOnError: boolean,
+    ): Promise<void> {
+        const { stack, dice, text: before } = this;
+        const incident = (this.incident = new Incident(kind, { ...this.cluster, stack, dice, before, after }));
+        await this.up(title, after, continueOnError, incident.options);
+        this.incident = undefined;
+        incident.repair();
+        if (incident.hasStruck) this.struck.push(`${kind}${continueOnError ? " under --continue-on-error" : ""}`);
+        this.judge.violations.push(...incident.violations);
+        // As the error of a failed delete advises.
+        await stack.refresh();
     }
 
     /** Returns the repair. */
@@ -146,12 +173,12 @@ export class SlipLife {
         );
     }
 
-    private async up(title: string, text: ProgramText, continueOnError = false): Promise<Result> {
+    private async up(title: string, text: ProgramText, continueOnError = false, more: UpOptions = {}): Promise<Result> {
         const { stack, invariants, trace } = this;
         const { program, ...options } = await tryRegister(stack.name, () => declare(text, this.cluster));
         trace.push(`${title}: up${continueOnError ? " --continue-on-error" : ""} of ${describeProgram(text)}`);
         invariants.beforeRun(text);
-        const outcomes = await stack.up(program, { ...options, continueOnError });
+        const outcomes = await stack.up(program, { ...options, ...more, continueOnError });
         if (outcomes.length > 0) await sleep(SETTLE_SECONDS * 1000);
         invariants.afterRun();
         this.lives.operations += outcomes.length;

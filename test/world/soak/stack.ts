@@ -55,18 +55,16 @@ export class Stack {
                 if (!command.isTargeted(name)) continue;
                 const dependsOn = options.dependencies?.get(name) ?? [];
                 const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(async (results) => {
-                    // A resource whose dependency failed is still checked and diffed; only its steps are skipped.
+                    if (options.withoutMachine?.includes(name) === true || !results.every(Boolean)) return false;
                     const plan = await command.inTurn(() => this.plan(command, name, this.withTicket(args), dependsOn));
-                    return (
-                        plan !== undefined &&
-                        results.every(Boolean) &&
-                        !command.isAborted &&
-                        this.apply(command, name, plan)
-                    );
+                    return plan !== undefined && !command.isAborted && this.apply(command, name, plan);
                 });
                 steps.set(name, step);
             }
             await Promise.all(steps.values());
+            // As the SDK does if every node that carries the manifest was skipped.
+            for (const name of options.withoutMachine ?? [])
+                command.process.run.program.declare(bagOf(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
@@ -92,6 +90,12 @@ export class Stack {
             process?.resume();
             letGo();
         };
+    }
+
+    /** As Ctrl-C: the engine tells the provider, starts no further step, and waits for the running ones. */
+    cancel(): void {
+        if (this.command === undefined) return;
+        this.command.isCancelled = this.command.process.run.isCancelled = true;
     }
 
     /** The engine ends, and what the provider still does is never heard of. */
@@ -227,6 +231,7 @@ export class Stack {
         if (after !== before) this.store(step, after);
         const isStoredOnly = what === "update" && this.state.get(node)?.outs["status"] === "unreachable";
         command.outcomes.push({ node, what, error, isStoredOnly });
+        if (error !== undefined) command.options.onFailure?.();
         return error === undefined;
     }
 
