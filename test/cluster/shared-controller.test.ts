@@ -207,7 +207,7 @@ describe("the way to a controller, in one process", () => {
         ].map(async (prepare) => {
             const one = new World(adminConf);
             await prepare(one);
-            await assert.rejects(one.connect({ pins: one.pins }));
+            await assert.rejects(one.connect({ pins: one.pins }), { message: /^finding a helper controller: / });
             await until(() => one.counts.closed === 6);
         });
         await Promise.all(refused);

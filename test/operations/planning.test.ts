@@ -164,7 +164,7 @@ describe("the log line for a transient state", () => {
             );
             assert.match(lines.join("\n"), /^possibly transient, retrying for up to 30 s: /);
             assert.match(lines.join("\n"), said);
-            assert.doesNotMatch(lines.join("\n"), /what was found/);
+            assert.equal(lines.length, 1);
         }
     });
 });

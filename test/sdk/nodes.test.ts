@@ -262,7 +262,7 @@ describe("a controller whose removal would be skipped", () => {
     });
 
     it("leaves no claim on its host behind", () => {
-        assert.throws(() => new MkeControllerNode("c2", args, { retainOnDelete: true }));
+        assert.throws(() => new MkeControllerNode("c2", args, { retainOnDelete: true }), /skips its removal/);
         new MkeControllerNode("c2", args, { retainOnDelete: false });
     });
 

@@ -131,7 +131,10 @@ describe("the guard of an operation", () => {
 
     it("takes either mark where it was not seen whether ours was written", async () => {
         const guard = new MachineGuard({ machineId: "m1", token: "old" });
-        await assert.rejects(guard.marking("t1", () => Promise.reject(new Error("cut off"))));
+        await assert.rejects(
+            guard.marking("t1", () => Promise.reject(new Error("cut off"))),
+            /cut off/,
+        );
         assert.equal(tokens(guard), "=old\n=t1");
     });
 

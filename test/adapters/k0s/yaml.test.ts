@@ -6,7 +6,7 @@ describe("a k0s.yaml", () => {
     it("is its first document, as k0s reads it", () => {
         assert.deepEqual(parseK0sYaml("---\nspec: { a: 1 }\n---\n"), { spec: { a: 1 } });
         assert.deepEqual(parseK0sYaml("spec: { a: 1 }\n---\nspec: { a: [\n"), { spec: { a: 1 } });
-        assert.throws(() => parseK0sYaml("spec: { a: [\n"));
+        assert.throws(() => parseK0sYaml("spec: { a: [\n"), { name: "YAMLParseError" });
     });
 
     it("may be empty", () => {

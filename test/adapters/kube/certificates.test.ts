@@ -31,13 +31,17 @@ describe("a client certificate from the cluster's signer", () => {
             ),
         );
         const { spec } = JSON.parse(requests[0]?.body ?? "") as { readonly spec: Readonly<Record<string, unknown>> };
-        const { request: _, ...asked } = spec;
+        const { request, ...asked } = spec;
         assert.deepEqual(asked, {
             signerName: "kubernetes.io/kube-apiserver-client",
             usages: ["client auth"],
             expirationSeconds: 3600,
         });
-        assert.ok(requests.every(({ body }) => body?.includes("PRIVATE KEY") !== true));
+        assert.match(
+            Buffer.from(String(request), "base64").toString(),
+            /^-----BEGIN CERTIFICATE REQUEST-----[\w+/=\s]+-----END CERTIFICATE REQUEST-----\s*$/,
+            "the request holds nothing else, such as the private key",
+        );
     });
 
     it("is an error with the signer's words where it refuses", async () => {

@@ -99,7 +99,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const arrived = world({ unencrypted: true });
         await take(arrived);
         const cut = world({ unencrypted: true }, () => Readable.from([content.subarray(1)]));
-        await assert.rejects(take(cut));
+        await assert.rejects(take(cut), /damaged in transfer/);
         for (const { calls } of [arrived, cut]) {
             assert.deepEqual(only(calls, "c1 backUp"), ["c1 backUp c3-before-add 0"]);
             assert.equal(only(calls, `c1 removeFiles ${OUTGOING}`).length, 1);

@@ -13,7 +13,7 @@ describeOnOwnLab("a controller that reaches no other one's etcd while it joins",
         assert.match(await refusal, /etcd began to join here and never did/);
         await reconnect(c2);
         await on(c2, "systemctl restart k0scontroller; true");
-        await assert.rejects(etcdSeenFrom(c2));
+        await assert.rejects(etcdSeenFrom(c2), /Command failed: [^]*member list/);
         await lab().up({ controllers: [c2] });
         await assertCluster({ controllers: [c1, c2] });
     });

@@ -148,7 +148,7 @@ describe("a simulated host over SSH", () => {
         const n1 = hostOf("n1");
         await n1.exists("/", soon());
         sim.find("n1").powerOff();
-        await assert.rejects(n1.exists("/", Deadline.after(500)));
+        await assert.rejects(n1.exists("/", Deadline.after(500)), { name: /^(Connection|Timeout)Error$/ });
         sim.find("n1").powerOn();
         const look = async (): Promise<Look<boolean>> => ({ done: await n1.exists("/", soon()) });
         assert.equal(await waitFor({ stage: "waiting for n1", deadline: soon(), look }), true);

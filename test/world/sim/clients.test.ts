@@ -120,7 +120,7 @@ describe("the servers of a simulated controller", () => {
             defaultCallOptions: () => ({ deadline: Date.now() + 1000 }),
         });
         closing.push(() => stranger.close());
-        await assert.rejects(stranger.maintenance.status());
+        await assert.rejects(stranger.maintenance.status(), /UNAVAILABLE|DEADLINE_EXCEEDED/);
     });
 
     it("serve Nodes to client-node, and take its patches", async () => {
@@ -181,7 +181,9 @@ describe("the servers of a simulated controller", () => {
         const crds = config.makeApiClient(kube.ApiextensionsV1Api);
         const crd = await crds.readCustomResourceDefinition({ name: "etcdmembers.etcd.k0sproject.io" });
         assert.equal(crd.spec.names.kind, "EtcdMember");
-        await assert.rejects(custom.listClusterCustomObject({ ...ETCD_MEMBERS, group: "mke.mirantis.com" }));
+        await assert.rejects(custom.listClusterCustomObject({ ...ETCD_MEMBERS, group: "mke.mirantis.com" }), {
+            code: 404,
+        });
     });
 
     it("evict pods, but not one that a disruption budget holds", async () => {
