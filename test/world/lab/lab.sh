@@ -12,7 +12,7 @@
 # LAB_DIR (default /tmp/mke-lab) holds everything. Programs found in LAB_BIN (etcd, kube-apiserver, kubelet, ...,
 # see components.sh) appear in every machine's /usr/local/bin, so that a k0s without embedded binaries finds them.
 # Several labs side by side: give each its own LAB_DIR, LAB_BRIDGE, LAB_GATEWAY (a /24) and machine names.
-# Needs Debian's systemd-container mmdebstrap openssh-client openssh-server iproute2.
+# Needs Debian's systemd-container mmdebstrap openssh-client openssh-server iproute2, and Go.
 set -euo pipefail
 LAB_DIR=${LAB_DIR:-/tmp/mke-lab} LAB_BIN=${LAB_BIN:-} BRIDGE=${LAB_BRIDGE:-mkelab0} GATEWAY=${LAB_GATEWAY:-10.77.0.1}
 CGROUPS="cpu cpuacct cpuset memory devices freezer blkio pids"
@@ -83,6 +83,22 @@ programs() {
   echo "$layer"
 }
 
+# A node must be able to start a pod, and the lab has no registry. This service supplies the pause image to a k0s without bundles.
+pause_image() {
+  [ -e "$LAB_DIR/pause.tar" ] || { bash "$(dirname "$0")/image.sh" "$LAB_DIR/pause.tmp" >&2; mv "$LAB_DIR/pause.tmp" "$LAB_DIR/pause.tar"; }
+  install -D -m 644 "$LAB_DIR/pause.tar" "$1/usr/local/share/lab/pause.tar"
+  cat > "$1/usr/local/share/lab/import" <<'EOF'
+socket=/run/k0s/containerd.sock imported=
+while sleep 1; do
+  [ -S $socket ] && [ -z "$(ls /var/lib/k0s/images 2>/dev/null)" ] || continue
+  started=$(stat -c %y $socket)
+  [ "$started" = "$imported" ] || { ctr -a $socket -n k8s.io images import /usr/local/share/lab/pause.tar && imported=$started; }
+done
+EOF
+  printf '[Service]\nExecStart=/bin/sh /usr/local/share/lab/import\n[Install]\nWantedBy=multi-user.target\n' > "$1/etc/systemd/system/lab-image.service"
+  systemctl --root="$1" -q enable lab-image
+}
+
 # The pid may have been given to another program since.
 running() { [ -s "$LAB_DIR/hosts/$1/pid" ] && [ "$(cat "/proc/$(cat "$LAB_DIR/hosts/$1/pid")/comm" 2>/dev/null)" = systemd-nspawn ]; }
 
@@ -100,6 +116,7 @@ up() {
   [ -s "$h/root/etc/machine-id" ] || systemd-machine-id-setup --root="$h/root" >/dev/null 2>&1
   [ -e "$h/root/etc/ssh/.lab" ] || { rm -f "$h"/root/etc/ssh/ssh_host_*; ssh-keygen -A -f "$h/root" >/dev/null; touch "$h/root/etc/ssh/.lab"; }
   mkdir -p "$h/root/var/lib/k0s"
+  locked pause_image "$h/root"
   # The kernel may need a moment to take down what a machine of this name had before.
   ip link del "vb-$name" 2>/dev/null || true
   ( for c in $CGROUPS; do
