@@ -20,6 +20,7 @@ import {
 } from "../stages/restore/hosts";
 import { takeStagedBinary } from "../stages/restore/binary";
 import { recordLostHosts } from "../stages/restore/record-lost";
+import { verifyWorkerPods } from "../stages/restore/pods";
 import type { Restoration } from "../stages/restore/restoration";
 import { deleteWorkerNode, redirectWorker, stageRevert } from "../stages/restore/workers";
 import { giveEnvironment } from "../stages/service/environment";
@@ -66,8 +67,8 @@ export const restoreController = pipeline((restoration: Restoration) => [
 /** A worker that fails does not stop the others. */
 export const restoreWorkers = pipeline((restoration: Restoration, machineFor: (node: ProbedNode) => Machine) => {
     const { workers, revertedWorkers, resetWorkers, blankWorkers } = restoration.plan;
-    const queue = new Queue(PARALLEL_WORKERS);
-    const queued = (_: unknown, run: () => Promise<void>): Promise<void> => queue.run(run);
+    // Two queues, because a worker's pods may depend on a worker that is not redirected yet.
+    const [changing, verifying] = [newQueue(), newQueue()];
     const stepsFor = (node: ProbedNode): Steps<Machine> =>
         workers.includes(node)
             ? [
@@ -81,5 +82,15 @@ export const restoreWorkers = pipeline((restoration: Restoration, machineFor: (n
               ];
     const record = step(recordLostHosts, restoration.plan.lost.flat());
     const all = [...workers, ...resetWorkers, ...blankWorkers];
-    return concurrently(...all.map((node) => around(queued, on(machineFor(node), [record, stepsFor(node)]))));
+    const branch = (node: ProbedNode): Steps<unknown> =>
+        on(machineFor(node), [
+            around<Machine>(changing, [record, stepsFor(node)]),
+            workers.includes(node) && around<Machine>(verifying, step(verifyWorkerPods, restoration)),
+        ]);
+    return concurrently(...all.map(branch));
 });
+
+function newQueue(): (_: unknown, run: () => Promise<void>) => Promise<void> {
+    const queue = new Queue(PARALLEL_WORKERS);
+    return (_, run) => queue.run(run);
+}
