@@ -65,6 +65,7 @@ export interface DaemonSet {
     readonly ownedByK0s: boolean;
     /** Some of its pods still have an earlier template. */
     readonly rollingOut: boolean;
+    readonly images: readonly string[];
     /** A Node must meet all requirements of one term. */
     readonly nodeTerms: readonly (readonly Requirement[])[];
     readonly tolerations: readonly Toleration[];

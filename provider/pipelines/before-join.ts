@@ -19,6 +19,7 @@ import type { HostOperation } from "../stages/operation";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
+import { checkRunningImages } from "../stages/upgrade/running-images";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type Result, step, type Steps } from "./pipeline";
 
@@ -84,7 +85,13 @@ function etcdUpgrade({ inputs, clusterFacts }: HostOperation, { controllers }: J
 
 function compatibility({ inputs, clusterFacts, cluster }: HostOperation): Steps<HostOperation> {
     const upgrade = upgradeByJoin(inputs, clusterFacts);
-    return upgrade && [step(checkCompatibility, { ...upgrade, cluster }, []), step(checkInheritedDropIns, upgrade)];
+    return (
+        upgrade && [
+            step(checkCompatibility, { ...upgrade, cluster }, []),
+            step(checkInheritedDropIns, upgrade),
+            step(checkRunningImages, upgrade),
+        ]
+    );
 }
 
 function stepsOf(checks: readonly JoinCheck[], context: JoinContext): Steps<HostOperation> {

@@ -128,6 +128,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         name: metadata.needed("name"),
         ownedByK0s: metadata.map("labels")[STACK_LABEL] !== undefined,
         rollingOut: (status.integer("updatedNumberScheduled") ?? 0) < (status.integer("desiredNumberScheduled") ?? 0),
+        images: spec.list("containers").flatMap((container) => container.text("image") ?? []),
         nodeTerms: terms.length === 0 ? [selector] : evaluable.map((term) => [...selector, ...requirementsOf(term)]),
         tolerations: spec.list("tolerations").map(parseToleration),
     };

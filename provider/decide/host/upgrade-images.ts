@@ -1,6 +1,7 @@
-/** Images that an upgrade leaves behind. These only warn: the user may supply or pin images on purpose. */
+/** Images that an upgrade leaves behind, or that a node lacks during one. */
 import { isSameKubernetes, minorsBehind } from "../../model/k0s-version";
 import type { ImageSettings } from "../../model/images";
+import type { DaemonSet } from "../../model/system-pods";
 import type { VersionChange } from "../plans/plan-upgrade";
 
 /** k0s does not update an image whose version is set in `spec.images`. That matters from one minor version to the next. */
@@ -20,9 +21,26 @@ export function expectsKubeProxyImage({ neverPulls, pinned, runsKubeProxy }: Ima
     return neverPulls && runsKubeProxy && !("kubeproxy" in pinned);
 }
 
+/** The tag of the image that kube-proxy's new pods get. */
+export function runningKubeProxy(daemonSets: readonly DaemonSet[]): string | undefined {
+    return kubeProxyTags(daemonSets.find(({ name }) => name === "kube-proxy")?.images ?? [])[0];
+}
+
+/** `bundles`: the images of each, or undefined if it cannot be read. Such a bundle may be the old release's, unless it is the only one. */
+export function lacksKubeProxy(bundles: readonly (readonly string[] | undefined)[], version: string): boolean {
+    return !bundles.some((images) => (images === undefined ? bundles.length > 1 : hasKubeProxy(images, version)));
+}
+
+function hasKubeProxy(images: readonly string[], version: string): boolean {
+    return kubeProxyTags(images).some((tag) => isSameKubernetes(tag, version));
+}
+
+function kubeProxyTags(images: readonly string[]): string[] {
+    return images.flatMap((image) => /\/kube-proxy:(v[^@]+)/.exec(image)?.[1] ?? []);
+}
+
 export function missingImagesWarning(images: readonly string[], to: string): string | undefined {
-    const tags = images.flatMap((image) => /\/kube-proxy:(v[^@]+)/.exec(image)?.[1] ?? []);
-    if (tags.some((tag) => isSameKubernetes(tag, to))) return undefined;
+    if (hasKubeProxy(images, to)) return undefined;
     return (
         `the cluster pulls no images (default_pull_policy: Never), and this node has no kube-proxy image for k0s ${to}. ` +
         "Its upgraded system pods will not start: add that release's airgap bundle to `files`."

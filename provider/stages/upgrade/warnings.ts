@@ -77,7 +77,7 @@ export async function warnOfOwnContainerdConfig(machine: Machine, { from, to }: 
     );
 }
 
-async function readImageSettings({
+export async function readImageSettings({
     config,
     helperFacts: { args = [] },
     kube,
