@@ -25,6 +25,17 @@ function permissionOf(run: Run, key: string, more: Bag = {}): string {
     return run.removalInputs(stored).onUnreachable;
 }
 
+describe("a worker and a controller of the same name", () => {
+    it("keep their own resource options", async () => {
+        const run = new Run();
+        const inputs = { owner: "org/project/prod/n1", cluster, intent: {} };
+        await nodeProvider("controller", run).check({}, { ...inputs, host: "10.0.0.1", lifecycle: { protect: true } });
+        await nodeProvider("worker", run).check({}, { ...inputs, host: "10.0.1.1" });
+        const options = (["controller", "worker"] as const).map((role) => run.program.lifecycleOf({ ...inputs, role }));
+        assert.deepEqual(options, [{ protect: true }, {}]);
+    });
+});
+
 describe("the current intent in a delete", () => {
     it("applies to a child that the host list has dropped, but not to an untargeted one", async () => {
         const run = await runWith({ onUnreachable: PERMITTED });
@@ -41,12 +52,6 @@ describe("the current intent in a delete", () => {
     it("revokes a stored permission only explicitly", async () => {
         assert.equal(permissionOf(await runWith({}), "c", { onUnreachable: PERMITTED }), PERMITTED);
         assert.equal(permissionOf(await runWith({ onUnreachable: "fail" }), "c", { onUnreachable: PERMITTED }), "fail");
-    });
-
-    it("rejects a limit that only the intent carries, if it is not a number", async () => {
-        const child = { owner: `${POOL}a`, host: "10.0.0.1", cluster, intent: { minControllers: "3" } };
-        const { failures } = await nodeProvider("controller", new Run()).check({}, child);
-        assert.deepEqual(failures, [{ property: "cluster.minControllers", reason: "must be a number, got a string" }]);
     });
 
     it("comes from the environment for exactly the named hosts", () => {

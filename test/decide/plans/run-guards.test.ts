@@ -15,7 +15,11 @@ const NODE = {
 };
 
 const clusterWith = (ready: boolean) =>
-    ({ nodes: [{ name: "n1", machineId: "m1", ready }], members: [] }) as unknown as ClusterFacts;
+    ({
+        nodes: [{ name: "n1", machineId: "m1", ready, addresses: [], annotations: {} }],
+        members: [],
+        etcdMembers: [],
+    }) as unknown as ClusterFacts;
 const declared = (more: Partial<DeclaredNode> = {}): DeclaredNode => ({
     ...{ owner: "o/p/s/new", kind: "worker", host: "10.0.0.2", progress: "pending" },
     ...more,
@@ -45,6 +49,7 @@ describe("the guards that judge a delete by its run", () => {
     const STAYS = /it stays in the cluster/;
     const ENDS = /would destroy the cluster/;
     const PASSES = /^passes$/;
+    const FAILURE = { owner: "o/p/s/other", clusterId: "blue" };
     const own = declared({ owner: NODE.owner, host: NODE.host });
     const other = { host: { machineId: "m2" } as HostFacts };
 
@@ -87,7 +92,7 @@ describe("the guards that judge a delete by its run", () => {
         [
             "a listed address with another machine",
             "worker",
-            { declared: [declared({ host: NODE.host })] },
+            { declared: [declared({ host: NODE.host, progress: "joined" })] },
             other,
             PASSES,
         ],
@@ -101,7 +106,7 @@ describe("the guards that judge a delete by its run", () => {
         [
             "the same private address in another network",
             "worker",
-            { declared: [declared({ host: "10.0.0.1", machineId: "m2" })] },
+            { declared: [declared({ host: "10.0.0.1", machineId: "m2", progress: "joined" })] },
             {},
             PASSES,
         ],
@@ -140,6 +145,30 @@ describe("the guards that judge a delete by its run", () => {
             "worker",
             { component: "w-", declared: [declared({ component: "x-" })] },
             {},
+            STAYS,
+        ],
+        ["a worker beside a skipped one", "worker", { declared: [declared({ progress: "declared" })] }, {}, STAYS],
+        ["a worker after any failure in its cluster", "worker", { failures: [FAILURE] }, {}, STAYS],
+        [
+            "a delete-first replacement after a failure",
+            "worker",
+            { failures: [FAILURE], isDeletedFirst: true },
+            {},
+            STAYS,
+        ],
+        ["a worker after a failure in an unknown cluster", "worker", { failures: [{ owner: "o/p/s/x" }] }, {}, STAYS],
+        [
+            "a worker after a failure in another cluster",
+            "worker",
+            { failures: [{ ...FAILURE, clusterId: "green" }] },
+            {},
+            PASSES,
+        ],
+        [
+            "a NotReady worker after a failure",
+            "worker",
+            { failures: [FAILURE] },
+            { cluster: clusterWith(false) },
             PASSES,
         ],
         ["a controller beside a failed controller join", "controller", { declared: [controller()] }, {}, STAYS],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { type MakeMachine, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
-import { RESOURCES } from "../../world/sim";
+import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import {
     adopt,
     BALANCED,
@@ -15,7 +15,7 @@ import {
     RESET,
     sharedInputs,
 } from "./edits";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type Scene } from "./scene";
 
 const CONTINUE = { continueOnError: true };
 const C3 = ["c1", "c2", "c3"];
@@ -43,25 +43,10 @@ function twoPools(scene: Scene, general: string[], gpu: string[], more: object =
 
 describeEngine("a run that has gone wrong", (start) => {
     it("finishes the worker that is draining at Ctrl-C, and leaves the others untouched", async () => {
-        const workers = ["w1", "w2", "w3"];
-        const scene = await start(workers, BALANCED);
-        const { sim, engine } = scene;
-        await adopt(scene, { controllers: ["c1"], workers });
-        for (const name of workers) sim.addPod(name, { name, blocked: true });
-        const since = sim.events.length;
-        const cordoned = () => sim.cluster.store.list(RESOURCES.nodes).find(({ spec }) => spec?.["unschedulable"]);
-        const said = refusalOf(scene, () => engine.up(programOf(scene, { controllers: ["c1"], workers: [] })));
-        const first = (await until(cordoned)).metadata.name;
-        engine.interrupt();
-        // The budgets hold the first drain until the provider has heard of the cancellation.
-        await until(() => /Ctrl-C: nodes that have begun/.exec(engine.output.join("")));
-        for (const name of workers) sim.world.act(() => sim.cluster.store.delete(RESOURCES.pods, name, "default"));
-        assert.match(await said, /the run was cancelled before this node's turn/);
-        assert.deepEqual(installed(scene), ["c1", ...workers.filter((name) => name !== first)]);
-        assert.deepEqual(
-            writesIn(sim, since).filter((write) => !write.startsWith(`${first}: `)),
-            [],
-        );
+        const scene = await start(WORKERS, BALANCED);
+        await adopt(scene, { controllers: ["c1"], workers: WORKERS });
+        const up = () => scene.engine.up(programOf(scene, { controllers: ["c1"], workers: [] }));
+        await assertStopsAtCtrlC(scene, () => refusalOf(scene, up));
     });
 
     it("keeps controllers whose successors have no machine, although the engine skips every node", async () => {
@@ -186,11 +171,3 @@ describeEngine("advice after a run that has gone wrong", (start) => {
         assert.doesNotMatch(said, /listed: 10\.77\.0\.12/);
     });
 });
-
-async function until<T>(find: () => T | undefined | null): Promise<T> {
-    for (;;) {
-        const found = find();
-        if (found !== undefined && found !== null) return found;
-        await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-}

@@ -5,6 +5,8 @@ import { describe, it } from "mocha";
 import { complaintsAbout } from "../../docs/compiler";
 import { skipWithout } from "../../world/support/real-parts";
 import { root } from "../../world/support/root";
+import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
+import { hostsOf, outputOf, sharedInputs } from "./edits";
 import { asProgram } from "./guide-program";
 import { describeEngine } from "./scene";
 
@@ -100,5 +102,25 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
         assert.equal(await pulumi("destroy --yes --non-interactive"), 0, said.at(-1));
         assert.equal(sim.find("w1").units.installed, undefined);
         assert.equal(said.join("").includes(key), false);
+    });
+
+    it("stops removing workers at Ctrl-C @long", async function () {
+        skipWithout(this, "pulumi-language-nodejs");
+        const scene = await start(WORKERS);
+        const { sim, engine } = scene;
+        for (const name of WORKERS) sim.addSettled(name, "worker");
+        const folder = (await engine.shell("pwd")).stdout.trim();
+        symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+        writeFileSync(join(folder, "Pulumi.yaml"), PROJECT);
+        writeFileSync(join(folder, "package.json"), "{}");
+        const shared = sharedInputs(scene);
+        const cluster = { controllers: hostsOf(scene, ["c1"]), connection: shared.connection };
+        const up = async (workers: string[]): Promise<string> => {
+            const args = JSON.stringify({ ...shared, cluster, hosts: hostsOf(scene, workers) });
+            writeFileSync(join(folder, "index.js"), `new (require("pulumi-mke").MkeWorkerPool)("worker", ${args});`);
+            return outputOf(scene, () => engine.shell("pulumi up --yes --skip-preview --non-interactive >&2"));
+        };
+        assert.match(await up(WORKERS), /5 created/);
+        await assertStopsAtCtrlC(scene, () => up([]));
     });
 });

@@ -45,7 +45,9 @@ export class Incident {
             (one) => one.machine === failed?.machine || (one.kind === "plane" && failed?.kind === "plane"),
         );
         this.options = { onFailure: () => this.strike(), withoutMachine: waiting.map((one) => this.nameOf(one)) };
-        if (failed !== undefined) this.spared = new Set(this.untouched);
+        // The provider is not told that a machine has failed. It sees only that a node of that kind has not joined.
+        const atRisk = entriesOf(before).filter((one) => failed?.kind === "plane" || one.kind === failed?.kind);
+        if (failed !== undefined) this.spared = new Set(atRisk.map(({ machine }) => machine));
         if (kind === "Ctrl-C") this.writesUntilCancel = Math.floor(dice.next() * MOST_WRITES_BEFORE_CANCEL);
         if (kind === "a join fails") {
             const { failing } = sim.find((victim ?? dice.pick(entriesOf(after))).machine);
@@ -67,7 +69,7 @@ export class Incident {
         const isErased = kind === "host" && what === "reset";
         const isStopped =
             kind === "program" && what === "service" && /^(restart|stop|end)$/.test(values?.["ACTION"] ?? "");
-        // The provider is not told that a machine has failed, so it cannot hold back the restart of a node that does not depend on it.
+        // Restarts of nodes that do not depend on a failed machine cannot be held back.
         if (this.spared?.has(host) === true && (isErased || (isStopped && this.kind !== "a machine fails")))
             this.violations.push(`healthy ${host} was ${isErased ? "erased" : "stopped"} after the run had gone wrong`);
         if (isStopped) this.untouched.delete(host);

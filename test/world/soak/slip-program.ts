@@ -95,7 +95,7 @@ function argsOf(component: ComponentText, { sim, ofNode, hostOf }: Cluster) {
     const hosts = isRecord ? Object.fromEntries(entries) : entries.map(([, { host }]) => host);
     return {
         connection: sim.connectionArgs("c1"),
-        drain: { timeout: 30 },
+        drain: { timeout: 30, onFailure: "fail" as const },
         timeouts: { connect: 20 },
         ...ofNode,
         ...shared,

@@ -147,10 +147,10 @@ export class Engine {
     shell(commands: string): Promise<{ readonly status: number; readonly stdout: string }> {
         const options = { cwd: this.stack.workspace.workDir, env: this.environment(), maxBuffer: 2 ** 26 };
         return new Promise((resolve) => {
-            const child = execFile("sh", ["-c", commands], options, (_error, stdout, stderr) => {
-                this.take(stderr);
-                resolve({ status: child.exitCode ?? -1, stdout });
-            });
+            const child = execFile("sh", ["-c", commands], options, (_error, stdout) =>
+                resolve({ status: child.exitCode ?? -1, stdout }),
+            );
+            child.stderr?.on("data", (text: string) => this.take(text));
         });
     }
 

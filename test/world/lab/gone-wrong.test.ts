@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { it } from "mocha";
+import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { assertCluster, eventually } from "./checks";
+import { binaryIn, clusterConfig } from "./from-blank";
+import { tracesOn } from "./inspect";
+import { describeOnOwnLab } from "./lab";
+import {
+    bootMachine,
+    c1,
+    c2,
+    CONTROLLER_FLAGS,
+    type Machine,
+    machineAt,
+    on,
+    PREFLIGHT_FLAGS,
+    w1,
+    WORKER_FLAGS,
+} from "./machines";
+
+const [w2, w3] = [machineAt("w2", 22), machineAt("w3", 23)];
+
+const hooks = {
+    beforeAdd: ["test ! -e /root/broken"],
+    beforeRemove: ["touch /root/leaving; while test -e /root/hold; do sleep 1; done"],
+};
+
+describeOnOwnLab("a run that has gone wrong", { controllers: [c1, c2], bootstrap: false }, (lab) => {
+    function program(controllers: readonly Machine[], workers: readonly Machine[]): PulumiFn {
+        return async () => {
+            const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+            const preflight = { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false } as const;
+            const shared = { k0s, hooks, preflight, connection: lab().connection };
+            const k0sConfig = await clusterConfig();
+            const hosts = controllers.map(({ address }) => address);
+            const { cluster } = new MkeControlPlane("cp", {
+                ...shared,
+                hosts,
+                k0sConfig,
+                installFlags: CONTROLLER_FLAGS,
+                bootstrap: true,
+            });
+            new MkeWorkerPool("pool", {
+                ...shared,
+                cluster,
+                hosts: workers.map(({ address }) => address),
+                installFlags: WORKER_FLAGS,
+                maxUnavailable: 1,
+            });
+        };
+    }
+
+    const leaving = async (): Promise<Machine[]> => {
+        const files = await Promise.all([w1, w2].map((worker) => on(worker, "ls /root")));
+        return [w1, w2].filter((_, at) => files[at]?.includes("leaving"));
+    };
+
+    it("bootstraps a controller and two workers", async () => {
+        for (const machine of [w2, w3]) await bootMachine(machine);
+        for (const machine of [c1, c2, w1, w2, w3]) await lab().placeImage(machine);
+        await lab().engine.up(program([c1], [w1, w2]));
+        await assertCluster({ controllers: [c1], workers: [w1, w2] });
+    });
+
+    it("leaves the old workers running after a controller has failed under --continue-on-error", async () => {
+        await on(c2, "touch /root/broken");
+        await assert.rejects(
+            lab().engine.up(program([c1, c2], [w3]), { continueOnError: true }),
+            /it stays in the cluster, because "pool-\S+" did not join/,
+        );
+        assert.deepEqual(await leaving(), []);
+        await assertCluster({ controllers: [c1], workers: [w1, w2] });
+    });
+
+    it("stops the removal of a pool after its current node at one Ctrl-C", async () => {
+        for (const worker of [w1, w2]) await on(worker, "touch /root/hold");
+        const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
+        await eventually(180, async () => assert.equal((await leaving()).length, 1));
+        lab().engine.interrupt();
+        await eventually(30, async () => assert.match(lab().said, /Ctrl-C: nodes that have begun/));
+        for (const worker of [w1, w2]) await on(worker, "rm /root/hold");
+        await run;
+        const [gone = assert.fail("no worker has left"), ...others] = await leaving();
+        assert.deepEqual(others, []);
+        assert.deepEqual(await tracesOn(gone), []);
+        await assertCluster({ controllers: [c1], workers: [w1, w2].filter((worker) => worker !== gone) });
+    });
+});
