@@ -4,6 +4,7 @@ import type { Findings } from "../decide/plans/findings";
 import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import { etcdStep } from "../model/etcd-upgrade";
 import { requireStableCluster } from "../stages/checks/check-cluster";
+import { binaryOfJoin, checkFlags } from "../stages/checks/check-flags";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
@@ -69,7 +70,16 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         steps: ({ kind }, { files }) => kind === "controller" && (files?.from(planConfiguration) ?? planConfiguration),
     },
     {
-        name: "the transfer of k0s",
+        name: "flags",
+        needs: "cluster",
+        isTrial: true,
+        steps: (operation) => {
+            const binary = binaryOfJoin(operation);
+            return binary && step(checkFlags, binary);
+        },
+    },
+    {
+        name: "the k0s binary",
         needs: "write",
         isTrial: true,
         steps: (operation) => needsTransfer(operation) && tryBinarySource,

@@ -3,6 +3,7 @@ import type { Findings } from "../decide/plans/findings";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeUpgrade } from "../decide/tasks/upgrade";
 import { etcdStep } from "../model/etcd-upgrade";
+import { checkFlags } from "../stages/checks/check-flags";
 import { checkFiles } from "../stages/files/program-files";
 import { helperBinary } from "../stages/files/stage-binary";
 import type { HostOperation } from "../stages/operation";
@@ -55,6 +56,20 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps: (_, context) => async (operation) => {
             const { settings } = context.changes;
             context.reinstall = settings && (await planReinstall(operation, settings, commandDeadline()));
+        },
+    },
+    {
+        name: "flags",
+        needs: "host",
+        // After an upgrade, the new binary reads them.
+        steps: ({ kind, target, hostFacts }, { reinstall, upgrade }) => {
+            const path = hostFacts.units[kind]?.args[0];
+            return (
+                upgrade === undefined &&
+                reinstall?.unit &&
+                path !== undefined &&
+                step(checkFlags, { host: target, path })
+            );
         },
     },
     {

@@ -65,6 +65,14 @@ describe("the checks of a join", function () {
             });
         });
 
+        it("refuse a flag that k0s does not have, also if only the transferred binary can tell", async () => {
+            await start("v1.35.4+k0s.0");
+            const old = await adopt("c2");
+            for (const more of [{}, upgradeTo(sim, K0S_VERSION)])
+                await assert.rejects(check(old, { ...more, installFlags: ["--unknown"] }), { message: /unknown flag/ });
+            assert.deepEqual(sim.find("c2").files.list("/usr/local/bin"), ["k0s"]);
+        });
+
         it("refuse k0s 1.36 beside a drop-in for containerd 1, on the helper or on the host", async () => {
             await start("v1.35.4+k0s.0");
             const old = await adopt("c2");

@@ -56,11 +56,18 @@ describe("the live preview of a new node", () => {
         assert.match(await scene.preview("c2", { k0sConfig }), /^c2: warning: .* exist neither .*typo\.yaml/m);
     });
 
+    it("fails for a flag that k0s does not have", async () => {
+        scene.host("w1");
+        await assert.rejects(scene.preview("w1", { installFlags: ["--unknown"] }), {
+            message: /unknown flag: --unknown/,
+        });
+    });
+
     it("names the checks that need a write or an unknown input", async () => {
         scene.host("w1");
         assert.equal(
             await scene.preview("w1", { k0s: { localPath: __filename }, mke: UNKNOWN }),
-            "w1: live: joins the cluster as w1 (not checked: MkeConfig, the transfer of k0s)",
+            "w1: live: joins the cluster as w1 (not checked: MkeConfig, the k0s binary)",
         );
     });
 

@@ -102,6 +102,14 @@ describe("the live preview of an update", () => {
         assert.match(await scene.preview("c2", { labels: { a: "b" } }), /^c2: live: repairs c2: label a .* missing$/);
     });
 
+    it("fails for a flag that k0s does not have", async () => {
+        await scene.adopt(["w1"]);
+        assert.match(await scene.preview("w1", { installFlags: ["--debug"] }), /^w1: live: w1 is healthy/);
+        await assert.rejects(scene.preview("w1", { installFlags: ["--unknown"] }), {
+            message: /unknown flag: --unknown/,
+        });
+    });
+
     it("warns of a missing file that k0s.yaml refers to, unless `files` provides it", async () => {
         await scene.adopt(["c1"]);
         const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/audit.yaml" } } } };

@@ -1,4 +1,5 @@
 import type { SelinuxRule } from "../../model/host";
+import type { NodeKind } from "../../model/inputs";
 import type { Deadline } from "../../basics/deadline";
 
 /** What belongs to a node beside k0s itself: configuration files with their owners, SELinux labels, services. */
@@ -15,6 +16,8 @@ export interface HostMaterial {
     own(files: readonly OwnedPath[], deadline: Deadline): Promise<void>;
     /** Those of the names that this host does not have; numbers are always known. */
     unknownNames(names: Names, deadline: Deadline): Promise<Names>;
+    /** The error of `k0s install` for the first of these flags that it cannot parse. Installs nothing. */
+    flagError(k0s: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<string | undefined>;
     /** Removes files, then those of the directories that are empty, inner ones first. Answers what it could not remove. */
     remove(files: readonly string[], directories: readonly string[], deadline: Deadline): Promise<readonly string[]>;
 

@@ -2,6 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import { CommandError, InputError } from "../../basics/errors";
 import type { FileFacts, HostImages, HostMaterial, Names, OwnedPath, SelinuxChange } from "./material";
 import type { SelinuxRule } from "../../model/host";
+import type { NodeKind } from "../../model/inputs";
 import type { ProgramName, ProgramValues } from "./program";
 import { lines, linesOf, octal } from "./values";
 
@@ -83,6 +84,17 @@ export class SshMaterial implements HostMaterial {
         const unknown = (kind: string): string[] =>
             answer.filter((line) => line.startsWith(kind)).map((line) => line.slice(kind.length));
         return { users: unknown("user "), groups: unknown("group ") };
+    }
+
+    async flagError(
+        k0s: string,
+        role: NodeKind,
+        flags: readonly string[],
+        deadline: Deadline,
+    ): Promise<string | undefined> {
+        const values = { K0S: k0s, ROLE: role, FLAGS: this.joined(flags) };
+        const [error] = linesOf(await this.run("check-flags", values, "checking the flags", "failed", deadline));
+        return error?.replace(/^Error: /, "");
     }
 
     async remove(

@@ -73,6 +73,7 @@ const OWN_TOPICS: readonly (Topic | undefined)[] = [
     "wrong-role",
     "name-taken",
     "directories",
+    "k0s-settings",
     "upgrade-refused",
 ];
 

@@ -9,6 +9,7 @@ import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
 import { hasOwnSource, putJoinBinary, wrongVersion } from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
+import { binaryOfJoin, checkFlags } from "./check-flags";
 
 const STAGE = "verifying the registry";
 /** Enough for a registry that restarts; one that is not there is to be told soon. */
@@ -40,10 +41,14 @@ export const tryBinarySource = stage(
         const { inputs, target, cluster } = operation;
         const path = prefetchPath(inputs);
         await putJoinBinary(operation, path, deadline);
-        const found = await target.k0sVersion(path, deadline);
-        await target.removeFiles([path], deadline);
         const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
-        if (found !== wanted) throw wrongVersion(operation, found, wanted);
+        try {
+            const found = await target.k0sVersion(path, deadline);
+            if (found !== wanted) throw wrongVersion(operation, found, wanted);
+            if (binaryOfJoin(operation) === undefined) await checkFlags(operation, { host: target, path });
+        } finally {
+            await target.removeFiles([path], deadline);
+        }
         return wanted;
     },
 );

@@ -171,6 +171,7 @@ describe("the guard of an operation", () => {
             "list-files",
             "list-images",
             "unknown-names",
+            "check-flags",
             "selinux-rules",
             "find-units",
             "resolve",

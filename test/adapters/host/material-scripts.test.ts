@@ -20,6 +20,38 @@ const SYSTEMCTL = `mkdir -p /run/systemd/system
 printf '#!/bin/sh\\ncase $1 in show) cat /run/load ;; *) echo "$@" >>/run/said ;; esac\\n' >/run/fake/systemctl
 chmod +x /run/fake/systemctl`;
 
+/** Parses flags as k0s does, and records an installation. */
+const K0S = `cat >/run/fake/k0s <<'END OF K0S'
+#!/bin/sh
+shift 2
+while [ $# -gt 0 ]; do
+    case $1 in
+    --) break ;;
+    --debug) ;;
+    --profile) shift ;;
+    *) echo "Error: unknown flag: $1" >&2; exit 1 ;;
+    esac
+    shift
+done
+touch /run/installed
+END OF K0S
+chmod +x /run/fake/k0s`;
+
+describeHosts("the check of k0s's flags", () => {
+    for (const [flags, said] of [
+        [["--debug"], ""],
+        [["--debug", "--typo"], "Error: unknown flag: --typo\n"],
+        [["--profile"], ""],
+        [["--"], ""],
+    ] as const) {
+        it(`installs nothing with ${flags.join(" ")}`, () => {
+            const values = { K0S: "/run/fake/k0s", ROLE: "worker", FLAGS: flags.join("\n") };
+            const answer = inNamespace("check-flags", values, K0S, "ls /run/installed 2>/dev/null || true");
+            assert.deepEqual([answer.exitCode, answer.said, answer.seen], [0, said, []]);
+        });
+    }
+});
+
 describeHosts("the programs for labels and services", () => {
     it("read the rules for labels that were added, whatever they are for", () => {
         const { exitCode, said } = inNamespace(

@@ -51,6 +51,7 @@ export function fakeMaterial(
             users: users.filter((user) => !state.names.has(user)),
             groups: groups.filter((group) => !state.names.has(group)),
         }),
+        flagError: async () => undefined,
         remove: async (gone) => {
             gone.forEach((path) => files.delete(path));
             return [];

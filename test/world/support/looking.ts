@@ -11,5 +11,6 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "sha256",
     "file-size",
     "unknown-names",
+    "check-flags",
     "check-reset",
 ]);

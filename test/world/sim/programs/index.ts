@@ -28,6 +28,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "token-create": k0s.tokenCreate,
     "token-invalidate": k0s.tokenInvalidate,
     "install-service": service.installService,
+    "check-flags": service.checkFlags,
     service: service.service,
     "service-state": service.serviceState,
     journal: service.journal,

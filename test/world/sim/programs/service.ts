@@ -11,13 +11,20 @@ export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube
 const SECRET_LINE =
     /[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer /i;
 
+function flagError(flags: readonly string[]): string | undefined {
+    const unknown = flags.find((flag) => flag.startsWith("--unknown"));
+    return unknown && `Error: unknown flag: ${unknown}`;
+}
+
+export const checkFlags: Program = (_, values) => flagError(values.lines("FLAGS")) ?? "";
+
 export const installService: Program = (host, values) => {
     const k0s = requireProgram(host, values.get("K0S"));
     const role = values.get("ROLE");
     const name = `k0s${role}` as UnitName;
     const flags = values.lines("FLAGS").map((flag) => (SWITCHES.has(flag) ? `${flag}=true` : flag));
-    const unknown = flags.find((flag) => flag.startsWith("--unknown"));
-    if (unknown !== undefined) throw new ProgramFailure(`Error: unknown flag: ${unknown}`);
+    const error = flagError(flags);
+    if (error !== undefined) throw new ProgramFailure(error);
     const config = flags.find((flag) => flag.startsWith("--config="))?.slice("--config=".length);
     if (config !== undefined) checkConfig(host, config);
     if (flags.includes("--force")) host.units.remove(name);

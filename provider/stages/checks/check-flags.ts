@@ -1,0 +1,48 @@
+import type { Host } from "../../adapters/host";
+import { withoutValues } from "../../adapters/k0s/given-values";
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { unchanged } from "../../decide/plans/refusal";
+import type { HostOperation } from "../operation";
+import { onlyWhere, stage } from "../stage";
+import { CHECK_SECONDS } from "../timing";
+
+const STAGE = "checking the flags";
+
+/** A k0s binary, and the host that has it. */
+export interface InstalledBinary {
+    readonly host: Host;
+    readonly path: string;
+}
+
+/** Has that binary parse `installFlags`. Changes nothing on its host. */
+export const checkFlags = onlyWhere(
+    ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
+    stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
+        const { kind, inputs, begunBefore } = operation;
+        const error = await binary.host.material.flagError(binary.path, kind, inputs.installFlags, deadline);
+        if (error === undefined) return;
+        throw new RefusedError({
+            stage: STAGE,
+            host: inputs.host,
+            what: `k0s rejects \`installFlags\`: ${withoutValues(error, inputs)}`,
+            advice: `\`k0s install ${kind} --help\` lists the flags. ${unchanged(begunBefore)}`,
+            topic: "k0s-settings",
+        });
+    }),
+);
+
+/** A binary of the version that the join installs, if its host or the helper has one. */
+export function binaryOfJoin({
+    inputs,
+    target,
+    hostFacts,
+    cluster,
+    prefetched,
+}: HostOperation): InstalledBinary | undefined {
+    const { helper, helperFacts } = cluster;
+    const { version = helperFacts.k0sVersion } = inputs.k0s;
+    if (hostFacts.binary?.version === version) return { host: target, path: hostFacts.binary.path };
+    if (helperFacts.k0sVersion === version) return { host: helper, path: helperFacts.k0sPath };
+    return prefetched === undefined ? undefined : { host: target, path: prefetched };
+}
