@@ -18,6 +18,7 @@ import type { KnownNode } from "../model/outputs";
 import { addController } from "../pipelines/add-controller";
 import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
+import { checkAheadOfJoin } from "../pipelines/before-join";
 import { dryRunUpdate } from "../pipelines/before-update";
 import { endCluster } from "../pipelines/end-cluster";
 import { on, pipeline, step, type Steps } from "../pipelines/pipeline";
@@ -142,7 +143,7 @@ async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: re
 }
 
 /** The pipelines that a plan would run. Only their titles are read. */
-function steps(operation: Operation, round: Pick<Round, "session" | "facts">, plan: AnyPlan): Steps<Operation> {
+function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
     const { session, facts } = round;
     const host = facts.host && onHost(operation, session, facts.host);
     const isWorker = operation.kind === "worker";
@@ -157,8 +158,14 @@ function steps(operation: Operation, round: Pick<Round, "session" | "facts">, pl
             return on(host, step(updateNode, plan));
         case "upgrade":
             return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(upgradeNode, plan)]);
-        case "rebuild":
-            return [steps(operation, round, plan.removal), on(host, isWorker ? addWorker : step(addController, []))];
+        case "rebuild": {
+            const [rejoining, context] = facts.host ? joinAfterRebuild({ ...round, plan }, facts.host) : [];
+            return [
+                context && on(rejoining, step(checkAheadOfJoin, context)),
+                steps(operation, round, plan.removal),
+                on(host, isWorker ? addWorker : step(addController, [])),
+            ];
+        }
         case "remove": {
             const removal = { ...plan, host: plan.touchesHost ? host : undefined };
             return isWorker ? step(removeWorker, removal) : step(removeController, removal);

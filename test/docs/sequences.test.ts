@@ -109,7 +109,12 @@ describe("the page on sequences", function () {
                 );
                 const begin = rebuilt.length - added.length;
                 assert.deepEqual(rebuilt.slice(begin), added, "the second half of a rebuild");
-                assertDescribed("Removing a node", rebuilt.slice(0, begin), kind);
+                const checks = added.slice(
+                    0,
+                    rebuilt.findIndex((stage, at) => stage !== added[at]),
+                );
+                assert.ok(checks.includes("checking reachability"), "a rebuild begins with the checks of a join");
+                assertDescribed("Removing a node", rebuilt.slice(checks.length, begin), kind);
                 await world.rest();
 
                 const removed = await stagesOf(async () => World.kindOf(name).delete(made.id, made.outs));

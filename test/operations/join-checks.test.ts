@@ -8,7 +8,8 @@ import { checkSuccessor } from "../../provider/operations/delete/check-successor
 import { dryRun } from "../../provider/operations/dry-run";
 import type { NodeOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
-import { created, programOf } from "../world/sim/program-of";
+import { checked, created, programOf } from "../world/sim/program-of";
+import { LOOKING } from "../world/support/looking";
 import { controller, newRun } from "../world/support/provider";
 import { DROP_IN, LEGACY_DROP_IN, upgradeTo } from "../world/support/upgrade";
 
@@ -86,6 +87,28 @@ describe("the checks of a join", function () {
             sim.find("c2").files.write(DROP_IN, LEGACY_DROP_IN);
             await assert.rejects(check(old, upgrade), { topic: "upgrade-refused", message: /Convert or remove/ });
         });
+    });
+
+    it("refuse a rebuild before it removes anything, and ignore the disk space that its reset frees", async () => {
+        await start();
+        sim.addSettled("c3", "controller+worker");
+        const { id, outs } = await created(controller, programOf(sim, "c3"));
+        sim.find("c3").stopService();
+        sim.find("c3").files.removeTree("/var/lib/k0s/etcd");
+        await sim.pass(120);
+        const { props = {} } = await controller.read(id, outs);
+        const since = sim.events.length;
+        const rebuild = async (more: Bag): Promise<unknown> =>
+            controller.update(id, props, await checked(controller, programOf(sim, "c3", more)));
+        await assert.rejects(rebuild({ preflight: { minCpus: 64 } }), { message: /cannot be added again: CPUs/ });
+        await assert.rejects(rebuild({ k0s: { version: "v1.31.9+k0s.0" } }), { topic: "version-mismatch" });
+        await assert.rejects(rebuild({ preflight: { minDiskMiB: 1e9 }, ...auditPolicy("/etc/k0s/typo.yaml") }), {
+            message: /cannot be added again: .*typo\.yaml/,
+        });
+        assert.deepEqual(
+            sim.events.slice(since).filter(({ kind, what }) => kind === "program" && !LOOKING.has(what)),
+            [],
+        );
     });
 
     it("refuse in a dry run what the join refuses", async () => {

@@ -5,7 +5,7 @@ import { refusedBy } from "../../provider/decide/plans/refusal";
 import { decideAdd } from "../../provider/decide/tasks/add";
 import type { Facts, Situation } from "../../provider/decide/tasks/facts";
 import { decideRemove } from "../../provider/decide/tasks/remove";
-import { decideRebuild, decideRepair, decideUpdate } from "../../provider/decide/tasks/update";
+import { decideRepair, decideUpdate } from "../../provider/decide/tasks/update";
 import type { HostFacts } from "../../provider/model/host";
 import { factsOf } from "../../provider/operations/reconcile/facts";
 import { newNode, type Session } from "../../provider/operations/reconcile/session";
@@ -240,33 +240,6 @@ describe("a refusal", () => {
             /^planning the operation on 10\.0\.0\.3: two members\n {2}here\n {2}there\nNothing was changed/,
         );
         assert.equal(error.topic, "ghost-member");
-    });
-});
-
-describe("deciding a rebuild", () => {
-    const gone = situation({
-        host: blankHost("c3"),
-        cluster: cluster({ members: [member("c1"), member("c2"), member("c3", { health: "unhealthy" })] }),
-    });
-    const decide = (inputs: SceneOptions["inputs"], seen: Situation = gone) => {
-        const off = { os: false, minCpus: false, minMemoryMiB: false, minDiskMiB: false } as const;
-        const preflight = { ...off, cgroupV2: false, maxClockSkew: false } as const;
-        return decideRebuild(facts(session({ inputs: { preflight, ...inputs } }), seen));
-    };
-
-    it("refuses if the host could not rejoin, because its k0s is too old or it fails preflight", () => {
-        assert.equal(decide({}).kind, "remove");
-        const { installPath } = scene().operation.inputs.k0s;
-        const old = refused(decide({ k0s: { installPath, version: "v1.31.9+k0s.0" } }));
-        assert.match(old.what, /^it cannot be added again: k0s v1\.31\.9/);
-        assert.equal(old.topic, "version-mismatch");
-        const weak = situation({
-            ...gone,
-            host: blankHost("c3", { os: { id: "plan9", idLike: [], versionId: "", name: "Plan 9" } }),
-        });
-        const preflight = { os: true, minCpus: 1, minMemoryMiB: 1, minDiskMiB: 9e9, cgroupV2: true, maxClockSkew: 30 };
-        assert.match(refused(decide({ preflight }, weak)).what, /^it cannot be added again: operating system Plan 9/);
-        assert.equal(decide({ preflight }).kind, "remove", "the disk is full of what the reset takes away");
     });
 });
 

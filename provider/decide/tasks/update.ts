@@ -2,9 +2,7 @@ import { defined } from "../../basics/defined";
 import { firstLine } from "../../basics/text";
 import type { HostFacts } from "../../model/host";
 import { removeUnreachableCommand } from "../../model/intent";
-import { installOf, installProblems } from "../host/component-versions";
 import { nodeNameOf, peerAddressOf } from "../host/names";
-import { preflightFor, preflightProblems } from "../host/preflight";
 import type { RemovePlan } from "../plans/plan";
 import { planRollback, type Rollback } from "../plans/plan-rollback";
 import { planRebuild } from "../plans/rebuild";
@@ -101,8 +99,6 @@ export function needsAllVoters(plan: UpdatePlan): boolean {
 export function decideRebuild(facts: Facts): Removal {
     return guarded(facts, ({ host, inputs, state }) => {
         if (host === undefined) return refuseWithoutHost(facts);
-        const unfit = refuseUnfitToRejoin(facts, host);
-        if (unfit !== undefined) return unfit;
         // A new machine may have another name and another address than the old one.
         const found = peerAddressOf(host, inputs);
         const renewed = { nodeName: nodeNameOf(host, inputs), peerAddress: found.ok ? found.address : host.address };
@@ -117,19 +113,6 @@ export function decideRebuild(facts: Facts): Removal {
 export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): string {
     const isNewWorker = host !== undefined && inputs.role === "worker" && isOtherMachine(host, state);
     return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
-}
-
-/** Skips the disk check, because the reset frees space. */
-function refuseUnfitToRejoin({ inputs, cluster }: Facts, host: HostFacts): Refusal | undefined {
-    const tooOld = installProblems(installOf(inputs, cluster), cluster);
-    const preflight = { ...preflightFor(inputs, cluster.helper.k0sVersion), minDiskMiB: false } as const;
-    const problems = [...tooOld, ...preflightProblems(host, preflight, inputs.role)];
-    if (problems.length === 0) return undefined;
-    return refuse(
-        `it cannot be added again: ${problems.join("; ")}`,
-        [],
-        tooOld.length > 0 ? "version-mismatch" : undefined,
-    );
 }
 
 type Drift = Pick<Repair, "drift" | "lookAgain"> & Partial<Repair>;

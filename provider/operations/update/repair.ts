@@ -36,6 +36,7 @@ import type { StoredNode } from "../reconcile/session";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { awaitFirstRestart } from "./first-restart";
+import { checkRebuild } from "./check-rebuild";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_SIDE = ["cluster", "lifecycle"];
@@ -120,6 +121,7 @@ async function rebuild(
     round: Round<UpdatePlan & { readonly kind: "rebuild" }>,
 ): Promise<Repaired> {
     const { session, facts, plan } = round;
+    await checkRebuild(round);
     const { host, state: old } = facts;
     const { token = "", clusterId, caFingerprint } = old;
     const kept = host !== undefined && isOtherMachine(host, old) ? { token, clusterId, caFingerprint } : old;
