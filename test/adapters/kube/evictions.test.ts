@@ -20,6 +20,19 @@ describeReal("the evictions", (real) => {
             metadata: { name, labels },
             spec: { nodeName, containers: [{ name: "c", image: "none" }] },
         });
+    it("admits the probe pod under the restricted Pod Security Standard, and deletes it without a kubelet", async () => {
+        const { system } = real.open();
+        const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
+        await real.server().request("PATCH", "/api/v1/namespaces/kube-system", { metadata: { labels } });
+        for (let attempt = 0; attempt < 2; attempt += 1) await system.createProbe("probe", "w8", "pause:1");
+        assert.deepEqual(
+            (await system.podsByNode()).get("w8")?.map(({ component, address }) => [component, address]),
+            [["pulumi-mke-probe", undefined]],
+        );
+        await system.deletePod("probe", 0);
+        assert.deepEqual(await system.podsOn("w8"), []);
+    });
+
     it("evicts a pod, says blocked while a budget forbids it, and gone for another pod of the name", async () => {
         const kube = real.open();
         await createPod("free", "w9");
