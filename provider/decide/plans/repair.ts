@@ -9,6 +9,7 @@ import { lostFlags, missesEnvironment } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { isOtherMachine, markerOf } from "../state/identity";
 import { needsVerdict, type Scenario } from "../tables/matrix";
+import { refuseMovedController } from "../state/moved-controller";
 import { forOtherMachine } from "../state/other-machine";
 import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
 import { awaitsNetwork, describeNotReady } from "../state/readiness";
@@ -27,7 +28,7 @@ export type { Repair, RepairSituation } from "./repair-plan";
 export function repairFor(situation: RepairSituation): Repair {
     const { host, state, role, cluster, nodeName } = situation;
     if (isOtherMachine(host, state)) return forOtherMachine(situation, repairFor);
-    const wrong = refuseWrongHost(situation);
+    const wrong = refuseWrongHost(situation) ?? refuseMovedController(host, cluster);
     if (wrong !== undefined) return failingAs(wrong);
     const scenario = scenarioOf(host, cluster, nodeName);
     if (scenario.kind === "refuse") return failingAs(scenario);
