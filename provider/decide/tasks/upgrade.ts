@@ -4,7 +4,7 @@ import { upgradeTarget } from "../../model/upgrade";
 import type { Blocked } from "../plans/pending-joins";
 import { planUpgrade, type Upgrade, type UpgradeSituation } from "../plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../plans/refusal";
-import { WOBBLE_MS } from "../state/cluster-health";
+import { adviceAmong, WOBBLE_MS } from "../state/cluster-health";
 import { exemptDeparting } from "../state/departing";
 import type { Edit } from "./changes";
 import type { Facts, Plan } from "./facts";
@@ -49,7 +49,7 @@ export function decideTurn(facts: Facts, edit: Edit): UpgradePlan | Blocked | Re
     if (blockers.length === 0) return plan;
     return {
         kind: "blocked",
-        what: blockers.map(({ what }) => what).join("; "),
+        what: [blockers.map(({ what }) => what).join("; "), adviceAmong(blockers).join(" ")].filter(Boolean).join(". "),
         lookAgain: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
         lookAgainFor: blockers.every(({ transient }) => transient) ? WOBBLE_MS / 1000 : RECOVERY_SECONDS,
     };

@@ -94,7 +94,7 @@ export function reportVersion(outs: NodeOutputs): NodeOutputs {
     const target = upgradeTarget(outs);
     if (target === undefined || k0sVersion === undefined || k0sVersion === target) return outs;
     const next = isOlder(k0sVersion, target)
-        ? `the next \`pulumi up\` upgrades it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
+        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
         : "it is not downgraded";
     logOf(inputsOf(outs)).line(`warning: the node runs k0s ${k0sVersion}, not ${target}; ${next}`, "quiet");
     return withPendingUpgrade(outs);
