@@ -69,6 +69,8 @@ export interface DaemonSet {
     /** A Node must meet all requirements of one term. */
     readonly nodeTerms: readonly (readonly Requirement[])[];
     readonly tolerations: readonly Toleration[];
+    /** The `KUBERNETES_SERVICE_HOST` that a container sets; absent if none does. */
+    readonly apiHost?: string;
 }
 
 /** An empty key or effect, or an undefined value, matches any. */

@@ -7,6 +7,7 @@ import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
+import { findPinnedAddress } from "../stages/checks/pinned-address";
 import type { FoundOutputs } from "../state/outputs";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
@@ -39,7 +40,7 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
             joined = [...earlier.joined, ...pendingJoins(removal, cluster)];
             return clusterAfter(cluster, { removed: earlier.removed, joined });
         },
-        use: async ({ known, facts: { host, nodeName } }, { isAlone, cluster: { kube } }) => {
+        use: async ({ known, facts: { host, nodeName, peerAddress } }, { isAlone, cluster: { kube, config } }) => {
             if (known?.owner !== inputs.owner) return false;
             const plan = known.remove;
             const circumstances = {
@@ -54,6 +55,9 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
             else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else report.found(describeRemoval(subject, plan));
+            const leavesEtcd = plan.kind === "remove" && plan.member !== undefined;
+            const pinned = leavesEtcd ? await findPinnedAddress({ kube, config }, inputs.host, peerAddress) : undefined;
+            if (pinned !== undefined) report.warn(pinned);
             const drains = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             if (drains) await report.drain(kube, { nodeName, settings: removal.drain, isRemoval: true }, circumstances);
             return true;

@@ -124,6 +124,8 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         .list("nodeSelectorTerms");
     // `matchFields` is not evaluated: a pod that such a term selects counts once it exists.
     const evaluable = terms.filter((term) => !term.has("matchFields"));
+    const variables = spec.list("containers").flatMap((container) => container.list("env"));
+    const apiHost = variables.find((one) => one.text("name") === "KUBERNETES_SERVICE_HOST")?.text("value");
     return {
         name: metadata.needed("name"),
         ownedByK0s: metadata.map("labels")[STACK_LABEL] !== undefined,
@@ -131,6 +133,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         images: spec.list("containers").flatMap((container) => container.text("image") ?? []),
         nodeTerms: terms.length === 0 ? [selector] : evaluable.map((term) => [...selector, ...requirementsOf(term)]),
         tolerations: spec.list("tolerations").map(parseToleration),
+        ...(apiHost !== undefined && { apiHost }),
     };
 }
 

@@ -1,7 +1,8 @@
 /** Finds the settings that reach the API through one controller's own address. Values may be secret, so only their keys are reported. */
 import { isIPv6 } from "node:net";
-import { normalAddress } from "../../model/addresses";
+import { normalAddress, shareAddress } from "../../model/addresses";
 import { bagOf, isBag } from "../../model/bag";
+import type { DaemonSet } from "../../model/system-pods";
 
 /** These describe the controllers themselves. Workers that depend on `externalAddress` have their own rule (safety.md 20). */
 const OWN_SETTINGS =
@@ -28,6 +29,13 @@ export function settingsNaming(addresses: readonly string[], value: unknown, pat
     // Helm values are YAML within a string.
     const keys = lines.map((line) => /^\s*([A-Za-z][\w.-]*):\s/.exec(line)?.[1]);
     return [...new Set(keys.map((key) => (key === undefined ? path : `${path} (${key})`)))];
+}
+
+/** A CNI that was installed outside k0s.yaml. k0s keeps its own DaemonSets up to date. */
+export function daemonSetsNaming(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
+    return daemonSets
+        .filter(({ apiHost, ownedByK0s }) => !ownedByK0s && apiHost !== undefined && shareAddress([apiHost], addresses))
+        .map(({ name }) => `DaemonSet ${name} (KUBERNETES_SERVICE_HOST)`);
 }
 
 function mentions(text: string, address: string): boolean {

@@ -1,6 +1,6 @@
 import { optional } from "../../basics/optional";
 import type { ClusterConnection } from "../../cluster/controller";
-import { pinnedAddressWarning, settingsNaming } from "../../decide/state/pinned-address";
+import { daemonSetsNaming, pinnedAddressWarning, settingsNaming } from "../../decide/state/pinned-address";
 import type { Operation } from "../operation";
 
 /** Undefined unless the cluster's configuration uses the address of a controller that is about to leave. */
@@ -10,8 +10,14 @@ export async function findPinnedAddress(
     peerAddress: string,
 ): Promise<string | undefined> {
     const addresses = [host, peerAddress];
-    const dynamic = await optional(kube.dynamicConfig());
-    return pinnedAddressWarning(host, settingsNaming(addresses, dynamic ?? config));
+    const [dynamic, daemonSets = []] = await Promise.all([
+        optional(kube.dynamicConfig()),
+        optional(kube.system.daemonSets()),
+    ]);
+    return pinnedAddressWarning(host, [
+        ...settingsNaming(addresses, dynamic ?? config),
+        ...daemonSetsNaming(addresses, daemonSets),
+    ]);
 }
 
 /** Only warns, because the controller may be dead, or its successor may take the address. */
