@@ -43,7 +43,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ['npm pack "git+$REPO"', INSTALLED],
         ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
         ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
-        ["npx --no-install pulumi-mke convert hosts.yaml > index.ts", FROM_EMPTY_FOLDER],
+        ["npx --no-install pulumi-mke convert hosts.yaml --names address > index.ts", FROM_EMPTY_FOLDER],
         ["pulumi stack init prod", FROM_EMPTY_FOLDER],
         ["pulumi up", FROM_EMPTY_FOLDER],
     ],
