@@ -1,4 +1,5 @@
 import { bagOf } from "./bag";
+import type { ControllerCertificates } from "./certificates";
 import { memberIdIn } from "./cluster";
 import { hostnameOverride } from "./flags";
 import type { NodeKind } from "./inputs";
@@ -57,8 +58,7 @@ export interface HostFacts {
     /** A k0s daemon holds `/run/k0s/k0s.yaml.lock`, whatever its unit says. */
     readonly runLockHeld: boolean;
     readonly ca: CaFacts;
-    /** When the API server's certificate expires, in milliseconds since 1970. k0s issues the controller's others with it. */
-    readonly certificatesExpire?: number;
+    readonly certificates?: ControllerCertificates;
     readonly data: DataFacts;
     /** Mount points at or below the data directory and the kubelet root, outermost first. */
     readonly mounts: readonly string[];

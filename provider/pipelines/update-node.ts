@@ -2,6 +2,7 @@ import type { Repair } from "../decide/plans/repair-plan";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
 import { dropFiles, putFiles } from "../stages/files/program-files";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import type { HostOperation } from "../stages/operation";
@@ -48,6 +49,7 @@ const applyChanges = pipeline((operation: HostOperation, repair: Repair, changes
                 () => reinstall.value === undefined && noteSettings(operation, commandDeadline()),
             ],
         repair.isPreventive ? inOneTurn(operation, redirectAndRepair) : redirectAndRepair,
+        restart && warnUnlessRenewed,
         files && step(dropFiles, previous.files),
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),

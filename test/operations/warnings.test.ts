@@ -10,9 +10,10 @@ import type { LockClock } from "../../provider/lock/timing";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsOf } from "../../provider/state/outputs";
+import { RESOURCES } from "../world/sim";
 import { linesOf, World } from "../world/support/interruption";
 import { TestCa } from "../world/support/pki";
-import { isRestart } from "../world/support/upgrade";
+import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 describe("refresh and inspect", () => {
     let world: World;
@@ -39,6 +40,21 @@ describe("refresh and inspect", () => {
         assert.match(warnings.join("\n"), both);
     });
 
+    it("warn of an expiring etcd CA, and an update warns if its restart renewed nothing", async () => {
+        world = await World.start(["c2"]);
+        const c2 = await world.create("c2");
+        const log = await linesOf(() => world.update("c2", c2.id, c2.outs, { restartTriggers: ["renew"] }));
+        assert.match(log.join("\n"), /warning: The restart did not renew the controller's certificates/);
+
+        const { files } = world.sim.find("c2");
+        const path = "/var/lib/k0s/pki/etcd/ca.crt";
+        const { cert } = await (
+            await TestCa.create()
+        ).issue("CN=etcd-ca", [], { notAfter: new Date(Date.now() + 86_400_000) });
+        files.write(path, cert, 0o640);
+        assert.match((await linesOf(() => world.refresh("c2", c2))).join("\n"), /warning: The etcd CA expires on /);
+    });
+
     it("warn before etcd's database reaches its quota", async () => {
         world = await World.start([]);
         const c1 = await world.create("c1");
@@ -46,6 +62,44 @@ describe("refresh and inspect", () => {
         const log = await linesOf(() => world.refresh("c1", c1));
         assert.match(log.join("\n"), /warning: etcd's database uses 1700 MiB of its 2048 MiB quota/);
     });
+});
+
+describe("an operation", () => {
+    let world: World;
+    afterEach(() => world.close());
+
+    it("warns before it removes the controller that a DaemonSet uses as its API server", async () => {
+        world = await World.start(["c2", "c3"]);
+        const { sim } = world;
+        const containers = [
+            { name: "agent", env: [{ name: "KUBERNETES_SERVICE_HOST", value: sim.find("c3").address }] },
+        ];
+        const spec = { template: { spec: { nodeSelector: { nowhere: "true" }, containers } } };
+        const { id, outs } = await world.create("c3", { backup: { skip: true } });
+        sim.cluster.store.create(RESOURCES.daemonSets, {
+            metadata: { name: "cilium", namespace: "kube-system" },
+            spec,
+        });
+        const log = await linesOf(() => World.kindOf("c3").delete(id, outs));
+        assert.match(
+            log.join("\n"),
+            /warning: .* still used by DaemonSet cilium \(KUBERNETES_SERVICE_HOST\)[^]*leaving etcd/,
+        );
+    });
+
+    it("names the ways out if a vanished worker of no resource defers its upgrade @long", async () => {
+        world = await World.start(["w1"], 100);
+        const { sim } = world;
+        sim.host("w2", { address: sim.find("w1").address.replace(/31$/, "32") });
+        const [c1, w1] = [await world.create("c1"), await world.create("w1")];
+        const upgrade = upgradeTo(sim, NEXT_PATCH);
+        await world.update("c1", c1.id, c1.outs, upgrade);
+        sim.addSettled("w2", "worker");
+        sim.find("w2").powerOff();
+        await sim.pass(200);
+        const log = await linesOf(() => world.update("w1", w1.id, w1.outs, upgrade));
+        assert.match(log.join("\n"), /upgrade deferred: .*maxNotReadyWorkers.*kubectl delete node w2/);
+    }).timeout("2m");
 });
 
 describe("the advice of an error", () => {

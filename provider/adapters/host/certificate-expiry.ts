@@ -1,12 +1,27 @@
 import { X509Certificate } from "node:crypto";
+import { defined } from "../../basics/defined";
+import type { CertificateFacts, ControllerCertificates } from "../../model/certificates";
 import type { ProbeRecord } from "./probe-record";
 
-/** When the API server's certificate expires, in milliseconds since 1970; undefined if the file is missing or is not a certificate. */
-export function expiryOf(record: ProbeRecord): number | undefined {
-    const pem = record.base64("server-cert-b64");
+/** Undefined unless the host has an API server's certificate. */
+export function certificatesOf(record: ProbeRecord): ControllerCertificates | undefined {
+    const read = (key: string): CertificateFacts | undefined => parse(record.base64(key));
+    const server = read("server-cert-b64");
+    return server && { server, ...defined({ ca: read("ca-pki-b64"), etcdCa: read("ca-etcd-b64") }) };
+}
+
+function parse(pem: Buffer | undefined): CertificateFacts | undefined {
+    if (pem === undefined) return undefined;
     try {
-        return pem && (Date.parse(new X509Certificate(pem).validTo) || undefined);
+        const { subject, issuer, validFrom, validTo } = new X509Certificate(pem);
+        const [issued, expires] = [Date.parse(validFrom), Date.parse(validTo)];
+        if (Number.isNaN(issued + expires)) return undefined;
+        return { subject: commonName(subject), issuer: commonName(issuer), issued, expires };
     } catch {
         return undefined;
     }
+}
+
+function commonName(name: string): string {
+    return /^CN=(.*)$/m.exec(name)?.[1] ?? "";
 }

@@ -34,6 +34,7 @@ const KEYS: Readonly<Record<string, Count>> = {
     "binary-version": "maybe",
     "run-lock": "once",
     "ca-pki-b64": "maybe",
+    "ca-etcd-b64": "maybe",
     "server-cert-b64": "maybe",
     "ca-kubelet-b64": "maybe",
     "data-dir": "once",

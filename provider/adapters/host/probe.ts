@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import { CommandError, messageOf } from "../../basics/errors";
 import { allPrintable } from "../../basics/text";
 import type { NodeKind } from "../../model/inputs";
-import { expiryOf } from "./certificate-expiry";
+import { certificatesOf } from "./certificate-expiry";
 import { etcdIdsIn } from "./etcd-data";
 import {
     type CaFacts,
@@ -77,7 +77,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         tokenFile: record.oneOf("token-file", ["absent", "blank", "token"]),
         apiServer: record.optional("api-server") || undefined,
         marker: marker(record),
-        ...defined({ environment: record.optional("environment"), certificatesExpire: expiryOf(record) }),
+        ...defined({ environment: record.optional("environment"), certificates: certificatesOf(record) }),
         ...defined({ podNetwork: podNetwork(record) }),
         files: programFiles(record),
         k0sctlLock: k0sctlLock(record),

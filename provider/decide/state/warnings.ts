@@ -1,25 +1,19 @@
-import { RENEW_CERTIFICATES } from "../../basics/certificate-dates";
 import { AVOID_FULL_ETCD, FREE_ETCD_SPACE } from "../../basics/etcd-space";
 import type { ClusterFacts } from "../../model/cluster";
-import type { HostFacts } from "../../model/host";
 import { isSpaceAlarm } from "../plans/plan-defrag";
+import { certificateWarnings, type CertifiedHost } from "./certificates";
 
-/** Milliseconds before their expiry from which certificates are reported. */
-const CERTIFICATE_NOTICE = 30 * 24 * 3_600_000;
 /** Share of its quota from which etcd's database is reported. */
 const SPACE_NOTICE = 0.8;
 const MIB = 1024 ** 2;
 
 /** Conditions that will make operations fail. They are not drift, because no update repairs them. */
 export function warningsFor(
-    host: Pick<HostFacts, "certificatesExpire"> | undefined,
+    host: CertifiedHost | undefined,
     { alarms, etcdSpace, now }: Pick<ClusterFacts, "alarms" | "etcdSpace" | "now">,
 ): string[] {
     const isFull = alarms.some(isSpaceAlarm);
-    return [
-        ...certificateWarnings(host?.certificatesExpire, now),
-        ...(isFull ? [FREE_ETCD_SPACE] : spaceWarnings(etcdSpace)),
-    ];
+    return [...certificateWarnings(host ?? {}, now), ...(isFull ? [FREE_ETCD_SPACE] : spaceWarnings(etcdSpace))];
 }
 
 export function isNearlyFull({ size, quota }: NonNullable<ClusterFacts["etcdSpace"]>): boolean {
@@ -30,10 +24,4 @@ function spaceWarnings(space: ClusterFacts["etcdSpace"]): string[] {
     if (space === undefined || !isNearlyFull(space)) return [];
     const [size, quota] = [space.size, space.quota].map((bytes) => Math.round(bytes / MIB));
     return [`etcd's database uses ${size} MiB of its ${quota} MiB quota. ${AVOID_FULL_ETCD}`];
-}
-
-function certificateWarnings(expiry: number | undefined, now: number): string[] {
-    if (expiry === undefined || expiry - now > CERTIFICATE_NOTICE) return [];
-    const date = new Date(expiry).toISOString().slice(0, 10);
-    return [`The controller's certificates ${expiry < now ? "expired" : "expire"} on ${date}. ${RENEW_CERTIFICATES}`];
 }

@@ -325,6 +325,7 @@ END
 NODE_LOCAL=/run/k0s/nllb/kubeconfig.yaml
 kubelet() {
     say_file ca-pki-b64 "$data/pki/ca.crt"
+    say_file ca-etcd-b64 "$data/pki/etcd/ca.crt"
     say_file server-cert-b64 "$data/pki/server.crt"
     server='' authority=''
     if [ -e "$data/kubelet.conf" ]; then

@@ -122,6 +122,7 @@ function authorities(host: SimHost, values: Values): Line[] {
     const inKubeconfig = kubeconfigCluster(host, dataDir)?.["certificate-authority-data"];
     return [
         ...file(host, "ca-pki-b64", `${dataDir}/pki/ca.crt`),
+        ...file(host, "ca-etcd-b64", `${dataDir}/pki/etcd/ca.crt`),
         ...file(host, "server-cert-b64", `${dataDir}/pki/server.crt`),
         ...(inKubeconfig !== undefined
             ? [["ca-kubelet-b64", inKubeconfig] as const]
