@@ -1,0 +1,87 @@
+/** Measures a restore. `LAB_DATABASE_MIB` is the size of the etcd database; default 1024. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { after, describe, it } from "mocha";
+import { temporaryFolder } from "../support/program";
+import { encryptSecretsOf } from "./encryption";
+import { clusterIdSeenFrom, etcdctl } from "./inspect";
+import { bootMachine, c1, c2, destroyLab, labKey, type Machine, on, startFirstController } from "./machines";
+
+const CLI = join(__dirname, "../../../cli/main.js");
+const DATABASE_MIB = Number(process.env["LAB_DATABASE_MIB"] ?? 1024);
+const MEMORY_LIMIT_MIB = 512;
+const REPORT_MEMORY = `data:text/javascript,process.on("exit",()=>console.log("peak KiB",process.resourceUsage().maxRSS))`;
+
+/** k0s does not reissue the certificates of an etcd CA with another name than its own. */
+const CUSTOM_CA = `mkdir -p /var/lib/k0s/pki/etcd && cd /var/lib/k0s/pki/etcd &&
+    openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=custom-etcd-ca && chmod 644 ca.crt`;
+
+/** Each transaction writes 1 MiB, as 128 values of 8,000 bytes that compress about five to one. */
+const FILL = `for batch in $(seq ${DATABASE_MIB}); do
+    { echo; head -c 192000 /dev/urandom | base64 -w 2000 | awk -v b="$batch" '{ print "put /filler/" b "/" NR " " $0 $0 $0 $0 }'; echo; echo; } |
+        ${etcdctl("--command-timeout=60s txn")} >/dev/null || exit 1
+done`;
+
+describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at a new address`, function () {
+    this.timeout("20m");
+    const folder = temporaryFolder("lab-large-restore");
+    const backups = join(folder.path, "backups");
+    after(async () => {
+        await destroyLab();
+        folder.remove();
+    });
+
+    function hostsFile({ address }: Machine): string {
+        const path = join(folder.path, "hosts.yaml");
+        const controllers = [{ host: address, preflight: { cgroupV2: false } }];
+        writeFileSync(path, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
+        return path;
+    }
+
+    /** Runs the command in its own process, and returns its peak memory in MiB. */
+    async function measure(...args: string[]): Promise<number> {
+        const env = { ...process.env, PULUMI_MKE_BACKUP_PASSPHRASE: "four words, one lab, no secret" };
+        const start = performance.now();
+        const { stdout, stderr } = await promisify(execFile)(
+            process.execPath,
+            ["--import", REPORT_MEMORY, CLI, ...args],
+            { env },
+        );
+        const peak = Math.round(Number(/peak KiB (\d+)/.exec(stdout)?.[1]) / 1024);
+        console.log(`${stdout}${stderr}${args[0]}: ${Math.round((performance.now() - start) / 1000)} s, ${peak} MiB`);
+        return peak;
+    }
+
+    it(`takes less than ${MEMORY_LIMIT_MIB} MiB of memory, and keeps all data`, async () => {
+        await destroyLab();
+        await bootMachine(c1);
+        await on(c1, CUSTOM_CA);
+        await startFirstController(c1);
+        await encryptSecretsOf(c1);
+        await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
+        await on(c1, FILL);
+        const clusterId = await clusterIdSeenFrom(c1);
+        writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
+        await measure("backup", hostsFile(c1), "--to", backups);
+        const archive = join(backups, readdirSync(backups)[0] ?? "");
+        console.log(
+            `archive: ${statSync(archive).size} bytes; ${await on(c1, "wc -c /var/lib/k0s/etcd/member/snap/db")}`,
+        );
+
+        await destroyLab();
+        await bootMachine(c2);
+        const target = ["--on", c2.address, "--gone", c1.address, "--k0s-binary", process.env["K0S_BINARY"] ?? ""];
+        const peak = await measure("restore", hostsFile(c2), "--from", archive, ...target, "--confirm", clusterId);
+        assert.ok(peak < MEMORY_LIMIT_MIB, `${peak} MiB`);
+
+        assert.equal(await on(c2, "k0s kubectl get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
+        const listed = await on(c2, etcdctl("get /filler/ --prefix --keys-only --limit=1 -w json"));
+        const { count, header } = JSON.parse(listed) as { count: number; header: { revision: number } };
+        assert.deepEqual([count, header.revision > 1e9], [128 * DATABASE_MIB, true]);
+        const peer = await on(c2, "openssl x509 -in /var/lib/k0s/pki/etcd/peer.crt -noout -issuer -ext subjectAltName");
+        assert.ok(peer.includes("custom-etcd-ca") && peer.includes(c2.address), peer);
+    });
+});
