@@ -19,6 +19,7 @@ import {
     unpackBackup,
 } from "../stages/restore/hosts";
 import { takeStagedBinary } from "../stages/restore/binary";
+import { readSecrets } from "../stages/restore/keys";
 import { recordLostHosts } from "../stages/restore/record-lost";
 import { verifyWorkerPods } from "../stages/restore/pods";
 import type { Restoration } from "../stages/restore/restoration";
@@ -56,6 +57,7 @@ export const restoreController = pipeline((restoration: Restoration) => [
     step(giveOwners, { files: [], directories: [], orphans: [] }),
     ownArchivedFiles,
     startService,
+    readSecrets,
     deleteStaleObjects,
     waitForApiAddress,
     runsWorkloads(restoration) && [stopService, step(installRestored, true), startService],

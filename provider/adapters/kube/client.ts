@@ -118,6 +118,10 @@ class KubeClient implements Kube {
         }
     }
 
+    async requireReadableSecret(namespace: string, name: string): Promise<void> {
+        await this.calls.find(({ core }) => core.readNamespacedSecret({ namespace, name }));
+    }
+
     now(): number {
         const { now, address: host } = this.transport;
         if (now !== undefined) return now;

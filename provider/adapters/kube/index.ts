@@ -15,6 +15,8 @@ export interface Kube {
     annotateCluster(annotations: Annotations): Promise<void>;
     /** One group of health checks, e.g. `/readyz` or `/readyz/etcd`. */
     isReady(path: "/readyz" | "/readyz/etcd"): Promise<boolean>;
+    /** Fails if the API server cannot decrypt the Secret. Its content is discarded; missing is fine. */
+    requireReadableSecret(namespace: string, name: string): Promise<void>;
     /**
      * This API server's clock, milliseconds since 1970 and right to a second: its last answer's, and what passed since. Ages of
      * objects are measured against it (safety.md 22). Throws ApiError where no answer has named the time.

@@ -1,4 +1,5 @@
 /** Keeps the Secrets of a restored cluster readable. */
+import type { Host } from "../../adapters/host";
 import { MARKER_PATH } from "../../adapters/host/probe";
 import { encryptionKeysIn, encryptionPathIn } from "../../adapters/k0s/encryption";
 import { textOfFile } from "../../adapters/local/check-file";
@@ -9,8 +10,28 @@ import { unchanged } from "../../decide/plans/refusal";
 import { keyConflicts } from "../../model/encryption";
 import { isRestored, RESTORED_OWNER } from "../../model/restore";
 import type { HostOperation } from "../operation";
+import { milestone, nothingToDo } from "../stage";
 import { commandDeadline } from "../timing";
-import type { Host } from "../../adapters/host";
+import { CHECK_CONTROLLER, type Restoration, untilDone } from "./restoration";
+
+const READING = "reading a Secret";
+
+/** The plan has compared the names of the keys; only the API server can tell whether they decrypt. */
+export const readSecrets = milestone(
+    READING,
+    ({ timeouts }) => timeouts.api,
+    async (restoration: Restoration, deadline: Deadline) => {
+        const { secrets, settings } = restoration.plan;
+        if (secrets.length === 0) return nothingToDo("the backup has none");
+        const path = encryptionPathIn(settings.config) ?? "the API server's EncryptionConfiguration";
+        const advice = `If the API server runs, check that ${path} has the keys from when the backup was taken. ${CHECK_CONTROLLER}`;
+        await untilDone<true>(restoration, { stage: READING, advice, deadline }, async ({ kube }) => {
+            for (const { namespace, name } of secrets) await kube.requireReadableSecret(namespace, name);
+            return { done: true };
+        });
+        return secrets.map(({ key }) => key).join(", ");
+    },
+);
 
 /**
  * Until a resource has taken the restored controller over, the program's EncryptionConfiguration may be from after a key rotation.

@@ -85,7 +85,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         },
     },
     {
-        title: "undoes a patch upgrade, and reverts the worker's k0s in place",
+        title: "undoes a patch upgrade, and reverts the worker's k0s in place @long",
         async play(site, recovery) {
             assert.equal(await undoUpgrade(site, recovery, [K0S_VERSION, "v1.36.4+k0s.0"]), false);
         },
@@ -97,7 +97,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         },
     },
     {
-        title: "is followed by one up if the workers were reinstalled too, with or without --gone",
+        title: "is followed by one up if the workers were reinstalled too, with or without --gone @long",
         async play(site, recovery) {
             const [hosts, program] = [["c1", "c2", "w1", "w2"], { workers: ["w1", "w2"] }];
             await site.up(["c1"], program);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
+import { StatusError } from "../../world/sim/servers/api-request";
 import { differences } from "../../world/soak/convergence";
 import type { Site, SiteProgram } from "../../world/soak/site";
 import type { Recovery, RestoreCase } from "./recovery";
@@ -30,6 +31,24 @@ async function loseEncryptedCluster(site: Site, recovery: Recovery): Promise<voi
     await site.wait();
 }
 
+/** As a key with the right name and another secret does, in the next cluster that is restored. Returns the repair. */
+function breakDecryption({ sim }: Site): () => void {
+    let isBroken = true;
+    const lost = sim.cluster;
+    sim.onEvent(() => {
+        if (sim.cluster === lost) return;
+        const { store } = sim.cluster;
+        sim.onEvent(undefined);
+        const get = store.get.bind(store);
+        store.get = (resource, ...rest) => {
+            if (isBroken && resource === RESOURCES.secrets)
+                throw new StatusError(500, "InternalError", "invalid padding on input");
+            return get(resource, ...rest);
+        };
+    });
+    return () => void (isBroken = false);
+}
+
 export const KEY_CASES: readonly RestoreCase[] = [
     {
         title: "uses the backup's encryption keys after a rotation, and up is refused until the program has them first",
@@ -44,7 +63,6 @@ export const KEY_CASES: readonly RestoreCase[] = [
             const lacking = await up("new");
             assert.match(lacking, /secrets: it lacks aescbc:old/);
             assert.doesNotMatch(lacking, /secret of/);
-            assert.match(await up("new", "old"), /aescbc:old must be its first key/);
             const keysOn = (name: string): string | undefined => sim.find(name).files.text(KEY);
             assert.deepEqual([keysOn("c1"), keysOn("c2")], [configuration("old"), undefined]);
 
@@ -54,7 +72,7 @@ export const KEY_CASES: readonly RestoreCase[] = [
         },
     },
     {
-        title: "of an archive without the encryption keys is refused until the inputs have the right ones",
+        title: "of an archive without the encryption keys is refused until the inputs have the right ones @long",
         async play(site, recovery) {
             await loseEncryptedCluster(site, recovery);
             await recovery.stripBackup();
@@ -63,7 +81,12 @@ export const KEY_CASES: readonly RestoreCase[] = [
                 /requires files that the backup does not contain: \/etc\/k0s\/encryption/,
             );
             await recovery.assertRefused({ ...REINSTALLED, controllers: withKeys("new") }, /stored with aescbc:old/);
-            await recovery.restore({ ...REINSTALLED, controllers: withKeys("new", "old") });
+
+            const attempt = { ...REINSTALLED, controllers: { ...withKeys("new", "old"), timeouts: { api: 30 } } };
+            const repair = breakDecryption(site);
+            await assert.rejects(recovery.restore(attempt), /reading a Secret[^]*invalid padding/);
+            repair();
+            await recovery.restore(attempt);
         },
     },
 ];

@@ -38,6 +38,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             objects.annotations = { ...objects.annotations, ...annotations } as never;
         },
         isReady: async () => true,
+        requireReadableSecret: async () => undefined,
         now: () => NOW,
         nodes: async () => objects.nodes,
         node: async (name) => objects.nodes.find((node) => node.name === name),
