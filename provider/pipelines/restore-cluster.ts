@@ -34,10 +34,11 @@ const PARALLEL_WORKERS = 20;
 /** Leaves a surviving controller blank, with its etcd data and keys kept outside the data directory. */
 export const fenceController = pipeline((_: Machine) => [stopService, keepEtcdData, resetHost, cleanFolders]);
 
+export const checkTarget = pipeline((_: Restoration) => [checkFiles, checkArchivedFiles]);
+
 /** Everything that can fail for lack of a file or a binary. On a blank target, it runs before any survivor is fenced. */
 export const prepareTarget = pipeline(({ plan }: Restoration) => [
-    checkFiles,
-    checkArchivedFiles,
+    checkTarget,
     runBeforeAdd,
     recordRestore,
     putFiles,

@@ -4,20 +4,10 @@ import { restoredSettings } from "../adapters/backup/settings";
 import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
 import { newHosts } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
-import { prefixedLog } from "../basics/log";
-import type { OpenHost } from "../cluster/shared-controller";
-import { planRestore, type ProbedNode, type RestorePlan } from "../decide/plans/plan-restore";
+import { planRestore, type RestorePlan } from "../decide/plans/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
-import { restoreToken } from "../decide/plans/restore-hosts";
-import { MARKER_AS_LOCK } from "../lock/no-lock";
 import type { BackupFacts } from "../model/restore";
-import { machineOn } from "../operations/reconcile/target";
-import { fenceController, prepareTarget, restoreController, restoreWorkers } from "../pipelines/restore-cluster";
-import type { Machine } from "../stages/operation";
-import { stageBesideRunning } from "../stages/restore/binary";
-import { claimHost } from "../stages/restore/hosts";
-import type { Restoration } from "../stages/restore/restoration";
-import { requireResettable } from "../stages/service/reset-scope";
+import { apply, checkHosts } from "./apply";
 import { restoredFiles } from "./files";
 import { type StackNode, restoreHosts } from "./hosts";
 import { refuseLocalSources } from "./sources";
@@ -74,8 +64,7 @@ async function restoreArchive(
         const plan = await decide(UNCHANGED);
         const refusal = await refuseLocalSources(plan, request.k0sBinary !== undefined);
         if (refusal !== undefined) throw refusedRestore(refusal, UNCHANGED);
-        for (const node of plan.fence) await requireResettable(survivorOf(node, openHost));
-        for (const node of plan.resetWorkers) await requireResettable(workerOf(node, openHost));
+        await checkHosts(plan, archive, openHost);
         show({ backup: archive.facts, plan });
         if (confirm !== undefined) await apply(plan, () => decide("The restore has not finished."), archive, openHost);
     } finally {
@@ -86,19 +75,6 @@ async function restoreArchive(
 function refusedRestore({ what, evidence, advice = "" }: Refusal, outcome: string): RefusedError {
     const output = evidence.join("\n");
     return new RefusedError({ stage: "planning the restore", what, output, advice: `${outcome} ${advice}`.trim() });
-}
-
-function machineOf({ inputs, host }: ProbedNode, openHost: OpenHost): Machine {
-    return { ...machineOn(openHost(inputs.host, inputs.connection), inputs, host), log: prefixedLog(inputs.host) };
-}
-
-/** As on a last controller, a reset preserves the encryption key: the kept etcd data may need it. */
-function survivorOf(node: ProbedNode, openHost: OpenHost): Machine {
-    return { ...machineOf(node, openHost), kind: "controller", isLastController: true };
-}
-
-function workerOf(node: ProbedNode, openHost: OpenHost): Machine {
-    return { ...machineOf(node, openHost), kind: "worker" };
 }
 
 function refuseRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
@@ -113,42 +89,4 @@ function refuseRequest({ confirm }: RestoreRequest, { facts, config }: Archive):
         `the backup's k0s.yaml moves etcd's data to ${directories.join(", ")}, where \`k0s restore\` does not write`,
         [],
     );
-}
-
-/** Each phase acts on fresh facts, so an interrupted restore and an uninterrupted one take the same path. */
-async function apply(
-    first: RestorePlan,
-    decide: () => Promise<RestorePlan>,
-    archive: Archive,
-    openHost: OpenHost,
-): Promise<void> {
-    const restorationFor = (plan: RestorePlan): Restoration => ({
-        ...machineOf(plan.target, openHost),
-        ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
-        token: restoreToken(archive.facts),
-        begunBefore: true,
-        held: MARKER_AS_LOCK,
-        cluster: { config: archive.config, helperFacts: archive.facts },
-    });
-    const fence = async (nodes: readonly ProbedNode[]): Promise<void> => {
-        for (const node of nodes) await fenceController(survivorOf(node, openHost));
-    };
-
-    let plan = first;
-    if (plan.progress !== "serving") {
-        // Of two concurrent restores, at least one sees the other's claim when it decides again.
-        for (const node of [...plan.fence, ...plan.workers, ...plan.resetWorkers])
-            await claimHost(machineOf(node, openHost), restorationFor(plan));
-        if (plan.fence.includes(plan.target)) {
-            await stageBesideRunning(machineOf(plan.target, openHost), plan.version);
-            await fence((await decide()).fence);
-            plan = await decide();
-        }
-        await prepareTarget(restorationFor(plan));
-        plan = await decide();
-    }
-    await fence(plan.fence);
-    const restoration = restorationFor(plan);
-    if (plan.progress !== "serving") await restoreController(restoration);
-    await restoreWorkers(restoration, (node) => workerOf(node, openHost));
 }

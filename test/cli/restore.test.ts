@@ -125,6 +125,13 @@ describe("pulumi-mke restore", function () {
         assert.deepEqual(differences(sim, ["c3", "w1"]), []);
     });
 
+    it("refuses before it fences the survivor if the backup would overwrite its rotated key file", async () => {
+        lose("c1", "c2");
+        sim.find("c3").files.write(KEY, "rotated", 0o640);
+        const run = (): Promise<Ended> => restore("c3", [...gone("c1", "c2"), ...confirmed()]);
+        await assertUnchanged(run, 3, /would overwrite files that pulumi-mke did not create: \/etc\/k0s\/encryption/);
+    });
+
     it("refuses while etcd has quorum", async () => {
         lose("c1");
         await assertUnchanged(

@@ -2,7 +2,7 @@
 import { keysFor } from "../../model/encryption";
 import type { SecretSample } from "../../model/restore";
 import { type Refusal, refuse } from "./refusal";
-import { isResumed, survivors } from "./restore-hosts";
+import { isDeletedByFencing, isResumed, survivors } from "./restore-hosts";
 import type { RestoreSituation } from "./restore-types";
 
 const MIB = 2 ** 20;
@@ -24,11 +24,13 @@ export function refuseDisk(situation: RestoreSituation): Refusal | undefined {
     };
 }
 
-/** A survivor's own copies do not count, because its reset deletes them. A hook may create any file. */
+/** A `beforeAdd` hook may create any file. */
 export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
     const { target, required } = situation;
     const isReset = survivors(situation).includes(target);
-    const missing = required.filter(({ exists }) => isReset || !exists).map(({ path }) => path);
+    const missing = required
+        .filter(({ path, exists }) => !exists || (isReset && isDeletedByFencing(target.host, path)))
+        .map(({ path }) => path);
     if (missing.length === 0 || (target.inputs.hooks.beforeAdd ?? []).length > 0) return undefined;
     return {
         ...refuse(`k0s.yaml requires files that the backup does not contain: ${missing.join(", ")}`, []),

@@ -53,3 +53,8 @@ export function survivors(situation: RestoreSituation): ProbedNode[] {
         (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));
     return existingHosts(situation).filter(({ host }) => isOfCluster(host, situation.backup) && wasController(host));
 }
+
+/** A reset empties the data directory, and removes the files that pulumi-mke created. */
+export function isDeletedByFencing(host: HostFacts, path: string): boolean {
+    return path.startsWith(`${host.data.dir}/`) || markerOf(host)?.put?.files.includes(path) === true;
+}

@@ -15,6 +15,7 @@ import { normalAddress, shareAddress } from "../../model/addresses";
 import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../model/own-entries";
 import { CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
 import { directoriesAbove, isOurs } from "../files/copy-files";
+import { refuseUnknownOwners } from "../files/owners";
 import type { Machine } from "../operation";
 import { markHost, notePut } from "../record-operation";
 import { installWith, writeBlankToken, writeJoinGuard } from "../service/install-service";
@@ -141,7 +142,11 @@ export const checkArchivedFiles = stage(
     CHECKING,
     ({ timeouts }) => timeouts.files,
     async (restoration: Restoration, deadline: Deadline) => {
-        await missingFiles(restoration, deadline);
+        const missing = await missingFiles(restoration, deadline);
+        // The hook may create the users. A numeric owner needs no account.
+        if ((restoration.inputs.hooks.beforeAdd ?? []).length > 0) return;
+        const named = missing.filter(({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)));
+        await refuseUnknownOwners(restoration, named, CHECKING, deadline);
     },
 );
 
