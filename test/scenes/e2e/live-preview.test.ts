@@ -11,6 +11,8 @@ import { textOf } from "../examples/example";
 import { describeEngine, type Scene } from "./scene";
 
 const LIVE = { PULUMI_MKE_PREVIEW: "live" };
+/** These clusters have no load balancer, which each new controller warns of. */
+const UNEXPECTED_WARNING = /warning(?!: this cluster will have several controllers, konnectivity)/;
 
 type Settings = Pick<MkeControlPlaneArgs, "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir">;
 
@@ -82,7 +84,7 @@ describeEngine("a live preview through the engine", (start) => {
 
         const replacement = await previewLive(scene, components(scene, { a: "c3", b: "c4" }, ["w1", "w2"], settings));
         assert.match(replacement, /cp-a: live: joins the cluster as c3[^]*cp-b: live: joins the cluster as c4/);
-        assert.doesNotMatch(replacement, /warning/);
+        assert.doesNotMatch(replacement, UNEXPECTED_WARNING);
 
         addDatabase(sim, "w2", 2);
         const shrinking = await previewLive(scene, components(scene, { a: "c1", b: "c2" }, ["w1"], settings));
@@ -112,7 +114,7 @@ describeEngine("a live preview through the engine", (start) => {
         );
         assert.match(swap, /cp-c: live: the removal of \S+ is permitted/);
         assert.match(swap, /cp-d: live: joins the cluster as c4/);
-        assert.doesNotMatch(swap, /warning/);
+        assert.doesNotMatch(swap, UNEXPECTED_WARNING);
     });
 
     it("checks an in-place reinstall of every node, and reports the worker that it would strand @long", async () => {
@@ -124,8 +126,8 @@ describeEngine("a live preview through the engine", (start) => {
         assert.match(output, /cp-a: live: the removal .* would be refused now, but .* workers would lose API access/);
         for (const name of ["cp-b", "cp-c", "pool-w1"]) {
             assert.match(output, new RegExp(`${name}: live: the removal of \\S+ is permitted`));
-            assert.match(output, new RegExp(`${name}: live: the host passes preflight`));
+            assert.match(output, new RegExp(`${name}: live: joins the cluster`));
         }
-        assert.doesNotMatch(output, /warning/);
+        assert.doesNotMatch(output, UNEXPECTED_WARNING);
     });
 });
