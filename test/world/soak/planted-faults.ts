@@ -31,8 +31,8 @@ export interface Planted {
     readonly in: Focus;
     /** The first seed to try: one that is known to expose the fault. Default 1. */
     readonly seed?: number;
-    /** No seed is known to expose it, so it runs only if `--only` selects it. */
-    readonly isUndetected?: true;
+    /** A test that catches it, for a fault that no seed is known to expose. The soak then tries it only if `--only` selects it. */
+    readonly caughtBy?: { readonly file: string; readonly title: string };
 }
 
 /** The function does this from now on, and nothing else. */
@@ -89,7 +89,7 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "a majority is one less",
         edits: [
-            { file: "decide/plans/quorum", from: "Math.floor(voters / 2) + 1", to: "Math.floor(voters / 2)" },
+            { file: "model/majority", from: "Math.floor(voters / 2) + 1", to: "Math.floor(voters / 2)" },
             ANY_HEALTH,
         ],
         in: { ...SMALL, change: "remove", faults: DOWN, kills: false },
@@ -106,7 +106,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "controllers of other clusters count as this one's",
-        isUndetected: true,
+        caughtBy: { file: "cluster/helper", title: "two controllers belong to different clusters" },
         edits: [
             does("cluster/agreement", "isOne", "return true;"),
             does("cluster/agreement", "pinMismatch", "return undefined;"),
@@ -143,7 +143,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "no machine is another one",
-        isUndetected: true,
+        caughtBy: { file: "decide/plans/remove-without-host", title: "another machine has the address now" },
         edits: [ANY_MACHINE, ...ANY_HOST_KEY],
         in: { ...WITH_WORKERS, change: "remove", faults: REPLACED, kills: false },
     },
@@ -159,7 +159,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a leave is not judged again after the drain",
-        isUndetected: true,
+        caughtBy: { file: "stages/checks/check-cluster", title: "another controller died since it was decided" },
         edits: [does("stages/checks/baseline", "proveRemovable", "return;")],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /cordoned|drained/, kills: false },
     },
@@ -189,7 +189,7 @@ export const PLANTED: readonly Planted[] = [
     { what: "the lock is not renewed", seed: 57, edits: [does("lock/held", "renewOnce", "return true;")], in: CALM },
     {
         what: "whoever slept goes on without its lock",
-        isUndetected: true,
+        caughtBy: { file: "lock/held", title: "a process that slept through its life" },
         edits: [does("lock/held", "prove", "return;"), does("lock/held", "requireFresh", "return;")],
         in: { ...WITH_WORKERS, change: "remove", moments: /locked|cordoned|drained/, kills: true },
     },

@@ -25,8 +25,8 @@ export async function runPlanted(
     }: { operations: number; seed: number | undefined; lanes: number; only?: string | undefined },
     say: (text: string) => void,
 ): Promise<number> {
-    const tried = PLANTED.filter(({ what, isUndetected }) =>
-        only === undefined ? isUndetected !== true : new RegExp(only).test(what),
+    const tried = PLANTED.filter(({ what, caughtBy }) =>
+        only === undefined ? caughtBy === undefined : new RegExp(only).test(what),
     );
     const left = [...tried];
     let place = 0;

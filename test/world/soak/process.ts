@@ -130,14 +130,22 @@ export class ProviderProcess {
 }
 
 function codeOf(path: string, edits: readonly Edit[]): Loaded {
-    const own = edits.filter(({ file }) => path === join(PROVIDER, `${file}.js`));
-    const key = JSON.stringify([path, ...own.map(({ from, to }) => [String(from), to])]);
+    const key = JSON.stringify([path, ...editsOf(path, edits).map(({ from, to }) => [String(from), to])]);
     const known = compiled.get(key);
     if (known !== undefined) return known;
-    const text = own.reduce(edited, readFileSync(path, "utf8")).replace(/\bimport\(/g, "importOf(");
+    const text = withEdits(path, edits).replace(/\bimport\(/g, "importOf(");
     const code = new Script(`(function (${GIVEN}) {${text}\n})`, { filename: path }).runInThisContext() as Loaded;
     compiled.set(key, code);
     return code;
+}
+
+/** The code of a compiled file, with the edits that concern it. */
+export function withEdits(path: string, edits: readonly Edit[]): string {
+    return editsOf(path, edits).reduce(edited, readFileSync(path, "utf8"));
+}
+
+function editsOf(path: string, edits: readonly Edit[]): Edit[] {
+    return edits.filter(({ file }) => path === join(PROVIDER, `${file}.js`));
 }
 
 /** Fails where the provider has no such text any more. */
