@@ -9,7 +9,7 @@ permissions:
 jobs:
   all:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.ref_type == 'tag' && 180 || 90 }}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -20,4 +20,4 @@ jobs:
         with:
           path: ~/.cache/pulumi-mke
           key: programs-${{ runner.os }}-${{ hashFiles('test/world/lab/components.sh') }}
-      - run: sudo --preserve-env=HOME,PATH bash .ci/run
+      - run: sudo --preserve-env=HOME,PATH,GITHUB_REF_TYPE bash .ci/run

@@ -1,13 +1,18 @@
+import { relative } from "node:path";
 import type { Context } from "mocha";
 import { restoreServers } from "./fake-operation";
 import { isCi, missingInCi } from "./real-parts";
+import { root } from "./root";
 
 /** Mocha runs these in every worker; hooks of a module that two files load would be those of the first file alone. */
 export const mochaHooks = { beforeAll: skipWhereTimeIsOver, afterEach: restoreServers };
 
 /** `TESTS_BEGIN_UNTIL`: seconds since 1970. Files that were not begun by then are skipped, for runs that have to come to an end. */
 function skipWhereTimeIsOver(this: Context): void {
-    if (Date.now() / 1000 > Number(process.env["TESTS_BEGIN_UNTIL"] ?? Infinity)) this.skip();
+    if (Date.now() / 1000 <= Number(process.env["TESTS_BEGIN_UNTIL"] ?? Infinity)) return;
+    const files = new Set(this.test?.parent?.suites.flatMap(({ file }) => file ?? []));
+    for (const file of files) process.stderr.write(`skipped for lack of time: ${relative(root, file)}\n`);
+    this.skip();
 }
 
 /** Once, in the process that starts the workers: where nothing may be skipped, a run that would skip does not begin. */

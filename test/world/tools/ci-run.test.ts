@@ -34,10 +34,13 @@ describe(".ci/run", () => {
         writeFileSync(join(folder, "bin", name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     }
 
-    function run(npm: Readonly<Record<string, string>>): { readonly status: number | null; readonly lines: string[] } {
+    function run(
+        npm: Readonly<Record<string, string>>,
+        more = {},
+    ): { readonly status: number | null; readonly lines: string[] } {
         const cases = Object.entries(npm).map(([args, body]) => `"${args}"*) ${body} ;;`);
         program("npm", `case "$*" in ${cases.join(" ")} esac`);
-        const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder };
+        const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder, ...more };
         const { status, stdout } = spawnSync("bash", [join(folder, ".ci", "run")], { env, encoding: "utf8" });
         return { status, lines: stdout.trim().split("\n") };
     }
@@ -50,30 +53,30 @@ describe(".ci/run", () => {
             "run -s fuzz": "echo '11 passed, 1 failed'; exit 1",
         });
         assert.equal(status, 0);
-        assert.equal(lines.at(-1), "975 passed, 0 failed, 7 skipped");
+        assert.equal(lines.at(-1), "976 passed, 0 failed, 7 skipped");
         assert.ok(lines.some((line) => /^reported, not counted: .* fuzz$/.test(line)));
         assert.match(lines.at(-2) ?? "", /^ +\d+ s {2}npm run test:long$/);
         assert.ok(lines.some((line) => / s {2}npm test$/.test(line)));
     });
 
     for (const [what, npm, last] of [
-        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "22 passed, 4 failed"],
-        ["tests without a last line of theirs", { test: "echo oops" }, "13 passed, 3 failed"],
+        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "23 passed, 4 failed"],
+        ["tests without a last line of theirs", { test: "echo oops" }, "14 passed, 3 failed"],
         [
             "tests that end badly after a good line",
             { test: "echo '9 passed, 0 failed'; exit 1" },
-            "22 passed, 3 failed",
+            "23 passed, 3 failed",
         ],
-        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "21 passed, 3 failed"],
+        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "22 passed, 3 failed"],
         [
             "a soak that finds a violation",
             { test: "echo '9 passed, 0 failed'", "run -s soak": "exit 1" },
-            "14 passed, 10 failed",
+            "14 passed, 11 failed",
         ],
         [
             "a benchmark that crashes",
             { test: "echo '9 passed, 0 failed'", "run bench": "exit 1" },
-            "22 passed, 3 failed",
+            "23 passed, 3 failed",
         ],
     ] as const) {
         it(`fails on ${what}`, () => {
@@ -86,6 +89,12 @@ describe(".ci/run", () => {
     it("lets nothing be skipped for a missing program", () => {
         const { lines } = run({ test: 'echo "CI=$CI, LAB_BIN=$LAB_BIN"' });
         assert.ok(lines.includes(`CI=true, LAB_BIN=${folder}/.cache/pulumi-mke/programs`), lines.join("\n"));
+    });
+
+    it("sets a deadline for long tests, except in a release", () => {
+        const long = { "run test:long": 'echo "deadline: ${TESTS_BEGIN_UNTIL:+set}"' };
+        assert.ok(run(long).lines.includes("deadline: set"));
+        assert.ok(run(long, { GITHUB_REF_TYPE: "tag" }).lines.includes("deadline: "));
     });
 
     it("goes no further where the checks fail", () => {
