@@ -18,10 +18,10 @@ const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
 const COPIED = "it is typed in a copy of the example";
 const QUICK_START = e2e("printed-programs", 'blocksOf("examples/README.md"');
-const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: 'commandsOf("README.md")' };
+const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: "commandsOf(page)" };
 const FROM_EMPTY_FOLDER = cannot("it needs lab machines", {
     file: "test/world/lab/readme.test.ts",
-    words: 'blocksOf("README.md"',
+    words: "blocksOf(GUIDE",
 });
 const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
@@ -38,14 +38,6 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, INSTALLED)],
         ["npm ci && npm run demo", ci("npm run demo")],
         ["npm test", ci("tests npm test")],
-        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", FROM_EMPTY_FOLDER],
-        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, FROM_EMPTY_FOLDER],
-        ['npm pack "git+$REPO"', INSTALLED],
-        ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
-        ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
-        ["npx --no-install pulumi-mke convert hosts.yaml --names address > index.ts", FROM_EMPTY_FOLDER],
-        ["pulumi stack init prod", FROM_EMPTY_FOLDER],
-        ["pulumi up", FROM_EMPTY_FOLDER],
     ],
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],
@@ -74,6 +66,14 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
             cannot(MACHINES, e2e("adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }")),
         ],
         ["pulumi refresh", cannot(MACHINES, e2e("adopting-guide", "await engine.refresh(), { same: 6 }"))],
+        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", FROM_EMPTY_FOLDER],
+        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, FROM_EMPTY_FOLDER],
+        ['npm pack "git+$REPO"', INSTALLED],
+        ["npm install ./pulumi-mke-*.tgz @pulumi/pulumi typescript@5", INSTALLED],
+        ["npx --no-install pulumi-mke inspect hosts.yaml", FROM_EMPTY_FOLDER],
+        ["npx --no-install pulumi-mke convert hosts.yaml --names address > index.ts", FROM_EMPTY_FOLDER],
+        ["pulumi stack init prod", FROM_EMPTY_FOLDER],
+        ["pulumi up", FROM_EMPTY_FOLDER],
     ],
     "docs/guides/changing-machines.md": [
         ["kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", cannot(MACHINE)],

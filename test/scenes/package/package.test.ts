@@ -105,16 +105,16 @@ describe("the package, as it is installed, loaded and run", function () {
         await command(process.execPath, [tsc, ...flags, "index.ts"], project, process.env);
     });
 
-    for (const [source, pattern] of [
-        ["a git URL", /^npm install "git/],
-        ["a tarball", /^npm pack |\.tgz/],
+    for (const [source, page, pattern] of [
+        ["a git URL", "README.md", /^npm install "git/],
+        ["a tarball", "docs/guides/adopting-a-cluster.md", /^npm pack |\.tgz/],
     ] as const) {
-        it(`is installed from ${source} with the README's commands, and runs an up`, async () => {
+        it(`is installed from ${source} with the documented commands, and runs an up`, async () => {
             const folder = await mkdtemp(join(toolboxOf().folder, "readme-"));
             const project = join(folder, "project");
             await writePrograms(project);
             await writeFile(join(project, "package.json"), "{}");
-            const commands = commandsOf("README.md").filter((line) => pattern.test(line));
+            const commands = commandsOf(page).filter((line) => pattern.test(line));
             const env = { ...process.env, REPO: await publishWorkingTree(folder) };
             await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
             const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };

@@ -11,15 +11,17 @@ import { assertCluster } from "./checks";
 import { describeOnOwnLab } from "./lab";
 import { c1, on, w1 } from "./machines";
 
+const GUIDE = "docs/guides/adopting-a-cluster.md";
+
 const block = (words: string): string =>
-    blocksOf("README.md", /^console$/)
+    blocksOf(GUIDE, /^console$/)
         .find((one) => one.includes(words))
         ?.replace(/^\$ /gm, "") ?? assert.fail(words);
 
 const serviceStarts = (): Promise<string[]> =>
     Promise.all([c1, w1].map((machine) => on(machine, "systemctl show -p InvocationID k0scontroller k0sworker")));
 
-describeOnOwnLab("the README, followed from an empty folder", { controllers: [c1] }, (lab) => {
+describeOnOwnLab("the adoption guide, followed from an empty folder", { controllers: [c1] }, (lab) => {
     let folder: string;
 
     before(async () => {
@@ -48,7 +50,7 @@ describeOnOwnLab("the README, followed from an empty folder", { controllers: [c1
         await writeFile(join(folder, "bin/ssh"), `#!/bin/sh\nexec /usr/bin/ssh -F ${folder}/config "$@"\n`, {
             mode: 0o755,
         });
-        await writeFile(join(folder, "project/hosts.yaml"), blocksOf("README.md", /^yaml$/)[0] ?? "");
+        await writeFile(join(folder, "project/hosts.yaml"), blocksOf(GUIDE, /^yaml$/)[0] ?? "");
 
         const { status, stdout } = await lab().engine.shell(
             [
