@@ -12,6 +12,7 @@ import type {
     HookArgs,
     K0sArgs,
     LockArgs,
+    MaintenanceArgs,
     MkeArgs,
     PreflightArgs,
     RegistryArgs,
@@ -102,7 +103,7 @@ export interface NodeArgs {
     startupTaints?: Input<readonly Input<string>[]>;
     /** What a join or restart waits for: `ready` includes the balancer, kube-proxy and CNI pods that k0s runs on the node. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
     waitFor?: Input<"ready" | "registered">;
-    /** How the node is drained before removal. A change applies to later operations. */
+    /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
     drain?: Input<DrainArgs>;
     /**
      * Commands to run on the host before and after the node joins or is removed. Neither adoption nor a change of this
@@ -140,6 +141,11 @@ export interface NodeArgs {
      * during each restart. Removing the input restarts nothing. Default: none.
      */
     restartTriggers?: Input<readonly unknown[]>;
+    /**
+     * Setting or changing its `id` drains the node, runs commands on its host and may reboot it. Controllers go one at a time, and
+     * workers within `maxUnavailable` (default 1). It does nothing on a node that is being created or adopted. Default: none.
+     */
+    maintenance?: Input<MaintenanceArgs>;
 }
 
 /** Inputs of a controller. */

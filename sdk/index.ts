@@ -7,6 +7,7 @@ export type {
     HookArgs,
     K0sArgs,
     LockArgs,
+    MaintenanceArgs,
     MkeArgs,
     PreflightArgs,
     RegistryArgs,
@@ -57,6 +58,7 @@ export type {
     Role,
     Timeouts,
 } from "../provider/model/inputs";
+export type { MaintenanceInputs } from "../provider/model/maintenance";
 export type { Origin } from "../provider/model/host";
 export type { NodeStatus } from "../provider/model/outputs";
 export type {

@@ -40,6 +40,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly allowStrandedWorkers: NodeResult["allowStrandedWorkers"];
     declare readonly triggers: NodeResult["triggers"];
     declare readonly restartTriggers: NodeResult["restartTriggers"];
+    declare readonly maintenance: NodeResult["maintenance"];
     declare readonly owner: NodeResult["owner"];
     declare readonly nodeName: NodeResult["nodeName"];
     declare readonly requestedNodeName: NodeResult["requestedNodeName"];

@@ -42,6 +42,7 @@ const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
     allowStrandedWorkers: undefined,
     triggers: undefined,
     restartTriggers: undefined,
+    maintenance: undefined,
     owner: undefined,
     nodeName: undefined,
     requestedNodeName: undefined,

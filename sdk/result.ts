@@ -14,6 +14,7 @@ import type {
     Role,
     Timeouts,
 } from "../provider/model/inputs";
+import type { MaintenanceInputs } from "../provider/model/maintenance";
 import type { Origin } from "../provider/model/host";
 import type { NodeStatus } from "../provider/state/outputs";
 import type { ClusterInputs } from "./output-types";
@@ -89,6 +90,8 @@ export interface NodeResult {
     readonly triggers: Output<readonly unknown[]>;
     /** The `restartTriggers` input. */
     readonly restartTriggers: Output<readonly unknown[] | undefined>;
+    /** The `maintenance` input, with defaults applied. It keeps its previous value until the node has been maintained. */
+    readonly maintenance: Output<MaintenanceInputs | undefined>;
     /**
      * The owning resource, recorded on the host and the Node as `organisation/project/stack/name`. Parent types
      * precede the name, as in a URN.

@@ -38,7 +38,7 @@ export interface K0sArgs {
     allowUnknownMinor?: Input<string>;
 }
 
-/** How the node is drained before removal. A change applies to later operations. */
+/** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
 export interface DrainArgs {
     /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
     enabled?: Input<boolean>;
@@ -56,6 +56,22 @@ export interface DrainArgs {
      * Default 1.
      */
     concurrency?: Input<number>;
+    /**
+     * Label selector, as in `kubectl drain --pod-selector`. Pods that do not match keep running until k0s or the host stops. Default:
+     * all pods are evicted.
+     */
+    podSelector?: Input<string>;
+    /**
+     * Seconds after which pods that a disruption budget still holds are deleted, which violates the budget and can cause an outage.
+     * Must be less than `timeout`. Default: budgets are always respected.
+     */
+    deleteBlockedPodsAfter?: Input<number>;
+    /**
+     * Taint to set after the evictions, such as `example.com/evict=true:NoExecute`. With `NoExecute`, Kubernetes deletes every
+     * remaining pod that does not tolerate it, including those of DaemonSets and those that `podSelector` spared. It is removed when
+     * the node returns to service. Default: none.
+     */
+    evictTaint?: Input<string>;
 }
 
 /**
@@ -146,6 +162,34 @@ export interface HookArgs {
      * node waits for them. A failure stops the rollout, and the next `pulumi up` runs them again. Default: none.
      */
     afterUpgrade?: Input<readonly Input<string>[]>;
+}
+
+/** Work on the host of a drained node, such as patching and rebooting it. Only a change of `id` starts it. */
+export interface MaintenanceArgs {
+    /**
+     * Name of this round of maintenance, such as `"2027-01"`. A node is maintained once for each new value. Must consist of 1 to 128
+     * letters, digits and `_ . : + -`.
+     */
+    id: Input<string>;
+    /**
+     * Commands to run on the drained node in order, as root, with `sh`. They must be idempotent, and must not reboot the host. A
+     * failure stops the rollout, and the next `pulumi up` runs them again. Default: none.
+     */
+    commands?: Input<readonly Input<string>[]>;
+    /**
+     * Whether to reboot the host after the commands. `if-required` asks the operating system: `/run/reboot-required`,
+     * `needs-restarting -r` or `zypper needs-rebooting`. With one or two controllers, the API is down while one reboots.
+     */
+    reboot: Input<"always" | "if-required" | "never">;
+    /**
+     * Commands to run once the node is healthy and uncordoned, for example to wait for its storage. The next node waits for them. A
+     * failure stops the rollout, and the next `pulumi up` runs them again without a reboot. Default: none.
+     */
+    verify?: Input<readonly Input<string>[]>;
+    /** Seconds to wait for all `commands`, and again for `verify`. Default 1800. */
+    timeout?: Input<number>;
+    /** Seconds to wait for the host to come back from its reboot. Default 900. */
+    rebootTimeout?: Input<number>;
 }
 
 /** A file to write on the host. Requires exactly one of `source` and `content`. */

@@ -104,6 +104,7 @@ function combinations(inputs: Bag, report: Report): void {
     upgradeVersion(inputs, report);
     backupPlace(bagOf(inputs["backup"]), report);
     registryLogin(bagOf(inputs["registry"]), report);
+    drainTimes(bagOf(inputs["drain"]), report);
     directories(inputs, report);
     controllerLimits(bagOf(inputs["cluster"]), report);
     withoutKubelet(inputs, report);
@@ -193,6 +194,11 @@ function backupPlace({ skip, directory, passphrase, unencrypted }: Bag, report: 
 function registryLogin({ username, password }: Bag, report: Report): void {
     if ((username === undefined) === (password === undefined)) return;
     report("registry", "needs username and password, or neither");
+}
+
+function drainTimes({ deleteBlockedPodsAfter: after, timeout }: Bag, report: Report): void {
+    if (typeof after === "number" && typeof timeout === "number" && after >= timeout)
+        report("drain.deleteBlockedPodsAfter", "must be less than drain.timeout");
 }
 
 function directories(inputs: Bag, report: Report): void {

@@ -1,4 +1,5 @@
 /** Rules for the texts that end up in Kubernetes or in k0s's command line. Each answers what is wrong, or undefined. */
+import { parseSelector } from "../model/selector";
 import { isDualStack } from "./login-text";
 import { quote } from "./shape";
 
@@ -53,6 +54,15 @@ export function taint(value: string): string | undefined {
     const [, key = "", assigned = ""] = TAINT.exec(value) ?? [];
     const fine = isQualifiedName(key) && labelValue(assigned.slice(1)) === undefined;
     return fine ? undefined : `must be key=value:Effect or key:Effect (${EFFECTS}), got ${quote(value)}`;
+}
+
+export function labelSelector(value: string): string | undefined {
+    const fine = parseSelector(value)?.every(
+        ({ key, values }) => isQualifiedName(key) && values.every((one) => labelValue(one) === undefined),
+    );
+    return fine === true
+        ? undefined
+        : `must be a label selector such as "app!=storage,tier in (a,b)", got ${quote(value)}`;
 }
 
 const EFFECTS = "NoSchedule, PreferNoSchedule or NoExecute";

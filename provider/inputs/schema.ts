@@ -3,7 +3,7 @@ import { NODE_NAME } from "../model/node-name";
 import { cluster, connection, host, seconds } from "./connection-schema";
 import { hostFiles } from "./host-files";
 import { hints, hookHints } from "./hints";
-import { directory, filePath, installFlag, labelKey, labelValue, taint } from "./kubernetes-text";
+import { directory, filePath, installFlag, labelKey, labelSelector, labelValue, taint } from "./kubernetes-text";
 import { privateAddress } from "./login-text";
 import { none, only, onlyDefault } from "./one-kind";
 import {
@@ -21,7 +21,15 @@ import {
     type Shape,
     text,
 } from "./shape";
-import { certificate, command, downloadUrl, passphrase, variableName, variableValue } from "./value-text";
+import {
+    certificate,
+    command,
+    downloadUrl,
+    maintenanceId,
+    passphrase,
+    variableName,
+    variableValue,
+} from "./value-text";
 
 const someSeconds = number({ min: 1, expected: "1 second or more" });
 const amount = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
@@ -57,6 +65,9 @@ const drain = object({
         shape: number({ min: 1, integer: true, expected: "a whole number of at least 1" }),
         fallback: 1,
     },
+    podSelector: { shape: text(labelSelector) },
+    deleteBlockedPodsAfter: { shape: seconds },
+    evictTaint: { shape: text(taint) },
 });
 
 const count = number({
@@ -84,6 +95,18 @@ const hooks = object(
     },
     hookHints,
 );
+
+const maintenance = object({
+    id: { shape: text(maintenanceId), required: 'is required: a new value starts the maintenance, such as "2027-01"' },
+    commands,
+    reboot: {
+        shape: oneOf("always", "if-required", "never"),
+        required: 'is required: "always", "if-required" or "never"',
+    },
+    verify: commands,
+    timeout: { shape: someSeconds, fallback: 1800 },
+    rebootTimeout: { shape: someSeconds, fallback: 900 },
+});
 
 const backup = object({
     skip: { shape: bool, fallback: false },
@@ -196,6 +219,7 @@ const common: Inputs = {
     adopt: { effect: "store", shape: oneOf("unmarked", "required", "never", "takeOver"), fallback: "unmarked" },
     triggers: { effect: "replace", shape: list(anything), fallback: [] },
     restartTriggers: { effect: "update", shape: list(anything) },
+    maintenance: { effect: "update", shape: maintenance },
     owner: { effect: "update", shape: text(), required: "is missing; the classes of pulumi-mke set it" },
 };
 

@@ -23,6 +23,10 @@ export function command(value: string): string | undefined {
     return value.includes("\0") ? "must not contain a NUL character" : undefined;
 }
 
+export function maintenanceId(value: string): string | undefined {
+    return /^[\w.:+-]{1,128}$/.test(value) ? undefined : "must consist of 1 to 128 letters, digits and _ . : + -";
+}
+
 export function variableName(name: string): string | undefined {
     return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name)
         ? undefined

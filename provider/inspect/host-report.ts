@@ -147,6 +147,7 @@ function updating(
             return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
         case "upgrade": {
             const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
+            if (plan.keepsVersion) return { does: "maintain", steps: stepsOf(plan), notes: deferrals };
             return { does: "upgrade", steps: stepsOf(plan), notes: [`k0s ${plan.from} to ${plan.to}`, ...deferrals] };
         }
         case "rebuild":

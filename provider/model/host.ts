@@ -3,6 +3,7 @@ import type { ControllerCertificates } from "./certificates";
 import { memberIdIn } from "./cluster";
 import { hostnameOverride } from "./flags";
 import type { NodeKind } from "./inputs";
+import type { MaintenanceRecord } from "./maintenance";
 import type { PodNetwork } from "./pod-network";
 
 /** Whose an etcd database is, whoever is asked. Both never change in the life of a member. */
@@ -27,6 +28,8 @@ export interface HostFacts {
     /** The address it was reached at: the `host` input, not something the host says. */
     readonly address: string;
     readonly machineId: string;
+    /** The kernel's ID of the current boot. */
+    readonly bootId?: string;
     /** Fingerprint of the SSH key that it showed, `SHA256:…`. */
     readonly hostKey?: string;
     /** The kernel's host name, as it is (case kept). k0s lower-cases it for Node and EtcdMember names. */
@@ -166,6 +169,7 @@ export interface HostMarker {
     readonly files?: Readonly<Record<string, string>>;
     /** What we put on the host beside k0s; noted before it is put there. */
     readonly put?: PutOnHost;
+    readonly maintenance?: MaintenanceRecord;
 }
 
 /** To be taken away again when the node is removed (safety.md 15). */

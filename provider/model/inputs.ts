@@ -1,3 +1,5 @@
+import type { MaintenanceInputs } from "./maintenance";
+
 /**
  * Inputs as the provider sees them: checked, defaults filled in, plain values. `sdk/args.ts` and `sdk/connection-args.ts`
  * document each for users.
@@ -100,6 +102,12 @@ export interface DrainInputs {
     readonly onFailure: "continue" | "fail";
     /** How many nodes of a cluster drain at a time, across processes. */
     readonly concurrency: number;
+    /** Only pods that match this label selector are evicted. */
+    readonly podSelector?: string;
+    /** Seconds after which pods are deleted although a disruption budget holds them. */
+    readonly deleteBlockedPodsAfter?: number;
+    /** A taint that the Node has from the end of its evictions until it is uncordoned. */
+    readonly evictTaint?: string;
 }
 
 /** A group of workers with a limit on how many may be unavailable at once. */
@@ -247,6 +255,7 @@ export interface NodeInputs {
     readonly allowStrandedWorkers: boolean;
     readonly triggers: readonly unknown[];
     readonly restartTriggers?: readonly unknown[];
+    readonly maintenance?: MaintenanceInputs;
     /** From the class, see `owner.ts`; never a reason to replace. */
     readonly owner: string;
 }

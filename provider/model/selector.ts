@@ -14,3 +14,26 @@ export function meetsAll(labels: Readonly<Record<string, string>>, requirements:
         return operator === "NotIn" || operator === "DoesNotExist" ? !matches : matches;
     });
 }
+
+const SET = /^(?<key>[^\s=!(),]+)\s+(?<operator>in|notin)\s*\((?<values>[^()]+)\)$/;
+const COMPARISON = /^(?<key>[^\s=!(),]+)\s*(?<operator>==?|!=)\s*(?<values>[^\s=!(),]*)$/;
+const EXISTENCE = /^(?<operator>!?)\s*(?<key>[^\s=!(),]+)$/;
+const OPERATORS: Readonly<Record<string, string>> = {
+    ...{ in: "In", "=": "In", "==": "In", notin: "NotIn", "!=": "NotIn" },
+    ...{ "": "Exists", "!": "DoesNotExist" },
+};
+
+/** Parses a label selector in kubectl's syntax, without validating its keys and values. Undefined if it is malformed. */
+export function parseSelector(text: string): Requirement[] | undefined {
+    const requirements = text.split(/,(?![^()]*\))/).map((part) => {
+        const groups = [SET, COMPARISON, EXISTENCE].map((form) => form.exec(part.trim())?.groups).find(Boolean);
+        if (groups === undefined) return undefined;
+        const { key = "", operator = "", values } = groups;
+        return {
+            key,
+            operator: OPERATORS[operator] ?? "",
+            values: values?.split(",").map((value) => value.trim()) ?? [],
+        };
+    });
+    return requirements.every((one) => one !== undefined) ? requirements : undefined;
+}

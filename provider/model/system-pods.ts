@@ -1,4 +1,5 @@
 import { bagOf } from "./bag";
+import type { NodeTaint } from "./cluster";
 import type { Requirement } from "./selector";
 
 /** The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's name. */
@@ -78,4 +79,13 @@ export interface Toleration {
     readonly key: string;
     readonly value: string | undefined;
     readonly effect: string;
+}
+
+export function tolerates(tolerations: readonly Toleration[], taint: NodeTaint): boolean {
+    return tolerations.some(
+        ({ key, value, effect }) =>
+            ["", taint.key].includes(key) &&
+            ["", taint.effect].includes(effect) &&
+            [undefined, taint.value ?? ""].includes(value),
+    );
 }

@@ -25,6 +25,7 @@ export const TOPICS = [
     "version-mismatch",
     "upgrade-refused",
     "upgrade-failed",
+    "maintenance-failed",
     "configuration-files",
     "k0s-settings",
     "living-node",

@@ -1,6 +1,7 @@
 import { waitForDetach } from "../stages/node/volumes";
 import { MkeError, reasonOf } from "../basics/errors";
 import { cordonNode, drainNode, undoCordon, withFate, type DrainConditions } from "../stages/node/drain-node";
+import { applyEvictTaint } from "../stages/node/evict-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { Operation } from "../stages/operation";
 import { around, pipeline, Result, step, type Steps } from "./pipeline";
@@ -18,7 +19,7 @@ export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch
             conditions.value = { turn, watch };
             return run();
         });
-    const evict = [step(drainNode, conditions), step(waitForDetach, conditions)];
+    const evict = [step(drainNode, conditions), step(waitForDetach, conditions), applyEvictTaint];
     return inputs.drain.enabled ? around(inTurn, [first, cordonNode, around(uncordonOnFailure, evict)]) : first;
 });
 

@@ -1,8 +1,10 @@
 import type { Repair } from "../decide/plans/repair";
+import { EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { markerOf } from "../decide/state/identity";
 import { isMending, type Mending } from "../decide/tables/mending";
 import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
+import { nodeNamed } from "../model/named";
 import { liftOwnCordon, uncordonNode } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
@@ -32,9 +34,13 @@ export const reconcileNode = pipeline((operation: HostOperation, action: Mending
 ]);
 
 /** Applies one row of the repair table. A healthy node is only marked again. */
-export const repairNode = pipeline((_: HostOperation, { action, uncordon }: Repair) => [
+export const repairNode = pipeline(({ clusterFacts, nodeName }: HostOperation, { action, uncordon }: Repair) => [
     step(reconcileNode, isMending(action) ? action : "adopt"),
     uncordon && uncordonNode,
+    // An administrator's cordon stays.
+    !uncordon &&
+        nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined &&
+        liftOwnCordon,
 ]);
 
 /** A join of ours ended after its controller was a member and before MKE heard of it: the members changed after all. */

@@ -27,21 +27,22 @@ interface Switch {
     readonly stopped: boolean;
 }
 
-/** Restarts k0s with another binary. */
-export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => {
+/** Runs just before a node may go down, because another controller may have failed during the drain. */
+export const prepareToStop = pipeline((operation: HostOperation) => {
     const own = ownMember(operation);
     const mayLead = own?.health === "healthy" && operation.clusterFacts.members.length > 1;
-    return [
-        // Another controller may have failed during the drain.
-        requireRestartable,
-        mayLead && step(moveLeadership, operation.target, own),
-        operation.kind === "controller" && stretchLock,
-        // As late as possible: the running k0s reloads containerd drop-ins, and may not understand the other version's.
-        changes.files && [putFiles, step(removeOldDropIns, changes)],
-        replaceBinary,
-        step(restartReinstalled, { stopped }, () => undefined),
-    ];
+    return [requireRestartable, mayLead && step(moveLeadership, operation.target, own)];
 });
+
+/** Restarts k0s with another binary. */
+export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => [
+    prepareToStop,
+    operation.kind === "controller" && stretchLock,
+    // As late as possible: the running k0s reloads containerd drop-ins, and may not understand the other version's.
+    changes.files && [putFiles, step(removeOldDropIns, changes)],
+    replaceBinary,
+    step(restartReinstalled, { stopped }, () => undefined),
+]);
 
 /** Other obsolete files stay until the settings that refer to them have changed. */
 const removeOldDropIns = pipeline((operation: HostOperation, { previous }: FileChanges) => {

@@ -5,6 +5,7 @@ import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
+import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
 import { controllersIn } from "../run/known-controllers";
 import { isStoredOnly, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
@@ -21,7 +22,9 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     const forSettings = has(...RESTARTING) ? `${RESTARTS}, unless it already has these settings` : undefined;
     const restart = requestsRestart(old, news) ? RESTARTS : forSettings;
     const redirect = has("cluster") ? redirectEffect(old, news) : undefined;
-    const interruptions = [repairEffect(old), redirect, upgrade ?? restart].filter((effect) => effect !== undefined);
+    const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
+        (effect) => effect !== undefined,
+    );
     const others = [
         ...(has("files") ? ["files are written"] : []),
         ...(has("labels", "taints") ? ["the Node is patched"] : []),
@@ -37,8 +40,9 @@ export const RESTART_OF_TWO =
 
 /** True if the program's changes may restart k0s. A repair does not count. */
 export function restartsK0s(old: NodeOutputs, news: Bag, changed: readonly string[]): boolean {
+    const mayReboot = requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never";
     const hasSettings = changed.some((input) => RESTARTING.includes(input));
-    return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined;
+    return hasSettings || requestsRestart(old, news) || mayReboot || upgradeEffect(old, news) !== undefined;
 }
 
 /** In a preview, a pool's `cluster` is unknown while its control plane changes. */
@@ -62,11 +66,28 @@ function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: Ba
     return isOlder(from, to) ? `${how} from ${from} to ${to}` : undefined;
 }
 
+const REBOOTS: Readonly<Record<string, string>> = {
+    always: "REBOOTED",
+    "if-required": "REBOOTED if the OS requires it",
+    never: "not rebooted",
+};
+
+function maintenanceEffect(old: NodeOutputs, news: Bag): string | undefined {
+    if (old.status === "joining" || !requestsMaintenance(old, news)) return undefined;
+    const { commands, reboot } = bagOf(news["maintenance"]);
+    const steps = [
+        isDrained(old.role, news["drain"]) ? "drained" : "not drained",
+        Array.isArray(commands) ? `runs ${counted(commands.length, "command")}` : "may run commands",
+        REBOOTS[String(reboot)] ?? "may be REBOOTED",
+    ];
+    return `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
+}
+
 function repairEffect({ status, state, drift, role }: NodeOutputs): string | undefined {
     if (status === "joining") return "the interrupted join is resumed";
     if (state.startsWith("rebuild: "))
         return `${role === "worker" ? "removed" : "removed from etcd"}, ERASED and joined again, unless it has recovered`;
-    const hasDrift = drift.some((line) => !line.startsWith("upgrade pending: "));
+    const hasDrift = drift.some((line) => !line.startsWith("upgrade pending: ") && line !== PENDING_MAINTENANCE);
     return hasDrift ? "checked and repaired, which may restart k0s" : undefined;
 }
 

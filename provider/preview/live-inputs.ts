@@ -14,7 +14,7 @@ const CONNECT_SECONDS = 10;
 /** Inputs that may be unknown: no refusal of a dry run depends on them. `cluster` is resolved separately. */
 const OPTIONAL = [
     ...["cluster", "labels", "taints", "startupTaints", "files", "environment", "k0sConfig", "registry"],
-    ...["hooks", "backup", "lock", "mke", "timeouts", "restartTriggers"],
+    ...["hooks", "backup", "lock", "mke", "timeouts", "restartTriggers", "maintenance"],
 ];
 
 /** Why these inputs allow no dry run; undefined if they do. */

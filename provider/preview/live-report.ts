@@ -97,7 +97,7 @@ export class Report {
         { nodeName, settings, isRemoval }: PlannedDrain,
         circumstances: Circumstances,
     ): Promise<void> {
-        const { holds, localVolumes } = await forecastDrain(kube, nodeName);
+        const { holds, localVolumes } = await forecastDrain(kube, nodeName, settings);
         const pods = shortList(localVolumes);
         if (localVolumes.length > 0 && isRemoval)
             this.warn(`pods with local volumes cannot move from Node ${nodeName} to another Node: ${pods}`);
@@ -105,7 +105,9 @@ export class Report {
             this.found(`pods with local volumes are down until Node ${nodeName} returns: ${pods}`);
         for (const hold of settings?.enabled === false ? [] : holds) {
             const what = `the drain of Node ${nodeName} would be held: ${hold.what}`;
-            if (!isDrainFatal(hold, settings?.onFailure, circumstances)) this.warn(what + afterTimeout(settings));
+            const after = settings?.deleteBlockedPodsAfter;
+            if (after !== undefined) this.warn(`${what}; after ${after} s the pods that a budget holds are deleted`);
+            else if (!isDrainFatal(hold, settings?.onFailure, circumstances)) this.warn(what + afterTimeout(settings));
             else this.failure ??= new RefusedError({ stage: "previewing the drain", what, advice: BUDGET_ADVICE });
         }
     }

@@ -1,6 +1,7 @@
 /** The live check of an update. */
 import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
+import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
@@ -74,7 +75,10 @@ function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]):
         case "rebuild":
             return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
         case "upgrade": {
-            const upgrade = `upgrades ${nodeName} from ${plan.from} to ${plan.to}`;
+            const upgrade = [
+                ...(plan.keepsVersion ? [] : [`upgrades ${nodeName} from ${plan.from} to ${plan.to}`]),
+                ...(plan.maintenance ? [describeMaintenance(plan.maintenance, nodeName)] : []),
+            ].join(" and ");
             if (plan.blockers.length === 0) return upgrade;
             const when =
                 after.length === 0

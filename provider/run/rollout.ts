@@ -12,7 +12,7 @@ export interface Participant {
 
 type Phase = "queued" | "preparing" | "upgrading" | "blocked";
 
-/** Orders the upgrades of one cluster within this process. The engine starts them in any order, and may never start some. */
+/** Orders the upgrades and the maintenance of one cluster within this process. The engine starts them in any order, and may never start some. */
 export class Rollout {
     /** The first node that failed. No further upgrade or restart of a healthy node starts in this run. */
     failedAt: string | undefined;
@@ -46,7 +46,7 @@ export class Rollout {
             ...this.names(["preparing"]),
             ...(node.kind === "worker" ? this.names(["queued", "upgrading"], "controller") : []),
         ];
-        const waiting = (): void => node.log.line("waiting for other nodes to be upgraded");
+        const waiting = (): void => node.log.line("waiting for its turn in the rollout");
         return this.queues.run(group, limit, waiting, async () => {
             await untilEnded(ahead, node.log);
             return this.inPhase(node, "upgrading", action);

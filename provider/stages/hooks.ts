@@ -74,26 +74,39 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
 
-/** A command is named by its place: it may hold a secret itself. */
-async function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
-    const { target, inputs, log } = machine;
-    const commands = inputs.hooks[hook] ?? [];
+function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
+    const described = { stage: `running ${hook}`, input: `hooks.${hook}`, limit: "timeouts.hook", advice };
+    return runCommands(machine, machine.inputs.hooks[hook] ?? [], described, deadline);
+}
+
+/** How errors refer to a list of commands. */
+interface CommandList {
+    readonly stage: string;
+    /** The inputs that hold the list and its time limit. */
+    readonly input: string;
+    readonly limit: string;
+    readonly advice?: string;
+}
+
+/** A command is named by its position, because its text may hold a secret. */
+export async function runCommands(
+    { target, inputs, log }: Machine,
+    commands: readonly string[],
+    { stage, input, limit, advice }: CommandList,
+    deadline: Deadline,
+): Promise<string> {
+    const failure = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
-        const failure = { stage: `running ${hook}`, host: target.address, advice };
+        const name = `${input}[${index}]`;
         const { exitCode, output } = await target.runCommand(command, deadline).catch((error: unknown) => {
             if (!(error instanceof TimeoutError)) throw error;
-            throw new CommandError({
-                ...failure,
-                what: `hooks.${hook}[${index}] did not finish within \`timeouts.hook\``,
-            });
+            throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
         });
         const said = withoutSecrets(output, inputs);
-        if (exitCode !== 0) {
-            throw new CommandError({ ...failure, what: `hooks.${hook}[${index}] failed`, exitCode, output: said });
-        }
+        if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: said });
         said.split("\n")
             .filter((line) => line.trim() !== "")
-            .forEach((line) => log.line(`  ${hook}[${index}]: ${line}`));
+            .forEach((line) => log.line(`  ${name.slice(name.indexOf(".") + 1)}: ${line}`));
     }
     return counted(commands.length, "command");
 }

@@ -4,6 +4,7 @@ import type { ClusterFacts } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
 import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { MaintenanceRecord } from "../model/maintenance";
 import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
@@ -61,6 +62,8 @@ export interface Progress {
     given?: Pick<HostMarker, "flags" | "environment">;
     /** The program's files as the marker notes them, once this operation has written or removed one. */
     files?: NonNullable<HostMarker["files"]>;
+    /** The maintenance record in the marker, once this operation has changed it. */
+    maintenance?: MaintenanceRecord;
     /** The etcd member that joins, once it was seen; for state, where a join does not get to its end. */
     memberId?: bigint;
     /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */

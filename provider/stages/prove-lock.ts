@@ -14,8 +14,8 @@ export function proveLock(operation: Operation): Promise<void> {
 }
 
 /** Before a join or a leave, which may take the API away: the lock outlives its holder for longer. With the same patience. */
-export function stretchLock(operation: Operation): Promise<void> {
-    return patiently(operation, () => operation.held.stretch(JOIN_LEASE_SECONDS), commandDeadline());
+export function stretchLock(operation: Operation, seconds = JOIN_LEASE_SECONDS): Promise<void> {
+    return patiently(operation, () => operation.held.stretch(seconds), commandDeadline());
 }
 
 /** After it, once the API is back. */

@@ -6,6 +6,7 @@ import { markerOf } from "../decide/state/identity";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, PutOnHost } from "../model/host";
+import type { MaintenanceRecord } from "../model/maintenance";
 import { forgetRemoved } from "./membership/record-removed";
 import type { HostOperation, Installation, Machine, Operation } from "./operation";
 import { stage } from "./stage";
@@ -92,6 +93,7 @@ function markerFor(
     const { inputs, cluster, hostFacts } = operation;
     const { flags = [], environment } = givenTo(operation);
     const files = filesNoted(operation);
+    const maintenance = operation.progress.maintenance ?? ownMarker(operation)?.maintenance;
     return {
         version: 1,
         owner: inputs.owner,
@@ -100,7 +102,7 @@ function markerFor(
         nodeName: operation.nodeName,
         clusterId: cluster.helperFacts.clusterId,
         machineId: hostFacts.machineId,
-        ...defined({ operation: record, put, environment }),
+        ...defined({ operation: record, put, environment, maintenance }),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
@@ -162,6 +164,16 @@ export async function noteFiles(
     const put = withMore(putOn(operation) ?? NOTHING_PUT, more);
     operation.progress.files = files;
     await noteAgain(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
+}
+
+/** Changes nothing else in the marker. */
+export async function noteMaintenance(
+    operation: Installation,
+    record: MaintenanceRecord,
+    deadline: Deadline,
+): Promise<void> {
+    operation.progress.maintenance = record;
+    await noteAgain(operation, putOn(operation) ?? NOTHING_PUT, deadline);
 }
 
 function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {

@@ -28,6 +28,7 @@ export function action<On, Args extends readonly unknown[], Value>(
 interface Limits<T> {
     readonly timeouts: Readonly<Record<keyof NodeInputs["timeouts"], T>>;
     readonly drain: { readonly timeout: T };
+    readonly maintenance: { readonly timeout: T; readonly rebootTimeout: T };
 }
 
 /** How long a stage may take: seconds, or a function that selects an input. It is generic so that it also yields the input's name. */
@@ -37,7 +38,9 @@ function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
     if (typeof limit === "number") return Deadline.afterSeconds(limit);
     const names = Object.keys(inputs.timeouts).map((name) => [name, `timeouts.${name}`]);
     const timeouts = Object.fromEntries(names) as Limits<string>["timeouts"];
-    return Deadline.afterSeconds(limit(inputs), limit({ timeouts, drain: { timeout: "drain.timeout" } }));
+    const maintenance = { timeout: "maintenance.timeout", rebootTimeout: "maintenance.rebootTimeout" };
+    const seconds = limit({ maintenance: { timeout: 0, rebootTimeout: 0 }, ...inputs });
+    return Deadline.afterSeconds(seconds, limit({ timeouts, maintenance, drain: { timeout: "drain.timeout" } }));
 }
 
 /** The end of a stage that other levels of the log tell than that of one that did its work. */

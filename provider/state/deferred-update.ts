@@ -1,6 +1,7 @@
 import { NODE_FIELDS } from "../inputs/schema";
 import type { Bag } from "../model/bag";
 import type { GivenInputs } from "../model/inputs";
+import { PENDING_MAINTENANCE } from "../model/maintenance";
 import { withOldInputsSecret } from "./failed-update";
 import { inputsOf, type NodeOutputs } from "./outputs";
 
@@ -20,6 +21,6 @@ export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenIn
 
 /** Call last: the result is in Pulumi's wire format. */
 export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
-    if (!outs.drift.includes(DEFERRED_UPDATE)) return outs;
+    if (![DEFERRED_UPDATE, PENDING_MAINTENANCE].some((line) => outs.drift.includes(line))) return outs;
     return withOldInputsSecret({ ...outs }, { ...given }) as unknown as NodeOutputs;
 }

@@ -106,6 +106,10 @@ describe("the offline preview", () => {
             { k0s: NEXT, upgrade: "in-place", drain: { enabled: false } },
             "restarted without a drain and upgraded from v1.36.3+k0s.2 to v1.36.4+k0s.0",
         ],
+        [
+            { maintenance: { id: "a", commands: ["true"], reboot: "always" } },
+            "maintenance, unless the host has completed this ID: drained, runs 1 command, REBOOTED",
+        ],
         [{ dataDir: "/srv/k0s" }, "10.0.2.1 is drained, removed and ERASED; then it joins again"],
         [{ hosts: { "10.0.2.1": "10.0.2.9" } }, "10.0.2.9 joins first; then 10.0.2.1 is drained, removed and ERASED"],
     ] as const) {

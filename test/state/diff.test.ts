@@ -56,6 +56,7 @@ const OTHER: Readonly<Record<string, Bag>> = {
     allowStrandedWorkers: { allowStrandedWorkers: true },
     triggers: { triggers: ["2"] },
     restartTriggers: { restartTriggers: ["2027"] },
+    maintenance: { maintenance: { id: "2027", reboot: "always" } },
     owner: { owner: "organization/mke/test/renamed" },
 };
 

@@ -105,6 +105,10 @@ export interface Host extends HostView {
     installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void>;
     /** Runs the program's own shell text as root. `output`: its last lines, without those that look like secrets. */
     runCommand(command: string, deadline: Deadline): Promise<{ readonly exitCode: number; readonly output: string }>;
+    /** Whether the operating system asks for a reboot; undefined if it has no tool that tells. */
+    isRebootRequired(deadline: Deadline): Promise<boolean | undefined>;
+    /** Starts a reboot, which may close the connection before this returns. */
+    reboot(deadline: Deadline): Promise<void>;
     /**
      * Through systemctl or rc-service. `stop` also waits until the daemon is gone; all are fine when already so. `end` stops a
      * controller whose member has left etcd: within seconds, because its API server is not waited for.

@@ -6,6 +6,7 @@ type Count = "once" | "maybe" | "many";
 const KEYS: Readonly<Record<string, Count>> = {
     format: "once",
     "machine-id": "once",
+    "boot-id": "maybe",
     "host-name": "once",
     address: "many",
     "os-release-b64": "maybe",

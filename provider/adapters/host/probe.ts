@@ -16,6 +16,7 @@ import {
     type PutOnHost,
     type UnitFacts,
 } from "../../model/host";
+import { isMaintenanceRecord } from "../../model/maintenance";
 import { isCidr, type PodNetwork } from "../../model/pod-network";
 import { ProbeRecord } from "./probe-record";
 import { KUBELET_ENTRIES, namesBelow, OWN_ENTRIES, TEMPORARY_PREFIX } from "../../model/own-entries";
@@ -55,6 +56,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     return allPrintable({
         address,
         machineId: record.one("machine-id"),
+        ...defined({ bootId: record.optional("boot-id") || undefined }),
         hostName: record.one("host-name"),
         addresses: [...new Set(record.all("address"))],
         os: osFacts(record),
@@ -112,6 +114,8 @@ function parseMarker(text: string): HostMarker {
     if (marker.flags !== undefined) checkTexts("flags", marker.flags);
     if (marker.environment !== undefined) checkTexts("environment", [marker.environment]);
     if (marker.files !== undefined) checkTexts("files", Object.values(marker.files));
+    if (marker.maintenance !== undefined && !isMaintenanceRecord(marker.maintenance))
+        throw new Error("maintenance is malformed");
     return marker as HostMarker;
 }
 

@@ -52,6 +52,8 @@ export const PROGRAM_NAMES = [
     "resolve",
     "check-reset",
     "run-command",
+    "reboot-required",
+    "reboot",
     "release-pod-addresses",
 ] as const;
 
@@ -76,6 +78,7 @@ const LOOKING: ReadonlySet<ProgramName> = new Set([
     "find-units",
     "resolve",
     "check-reset",
+    "reboot-required",
 ] as const);
 
 export function onlyLooks(name: ProgramName): boolean {

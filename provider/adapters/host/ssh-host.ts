@@ -184,6 +184,18 @@ class SshHost extends SshView implements Host {
         return this.exitAndOutput(stage, answer);
     }
 
+    async isRebootRequired(deadline: Deadline): Promise<boolean | undefined> {
+        const stage = "checking whether a reboot is required";
+        const values = { FLAG_FILE: "/run/reboot-required" };
+        const answer = (await this.change("reboot-required", values, stage, "failed", deadline)).toString();
+        if (!["yes", "no", "unknown"].includes(answer)) throw this.unexpected(stage, "unexpected output");
+        return answer === "unknown" ? undefined : answer === "yes";
+    }
+
+    async reboot(deadline: Deadline): Promise<void> {
+        await this.change("reboot", {}, "rebooting", "failed", deadline);
+    }
+
     async service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void> {
         const values = { ACTION: action, SERVICE: serviceName(role) };
         await this.change("service", values, `${serviceName(role)}: ${action}`, "failed", deadline);

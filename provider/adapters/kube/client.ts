@@ -192,6 +192,11 @@ class KubeClient implements Kube {
         }
     }
 
+    async deletePod({ namespace, name, uid }: PodObject, gracePeriodSeconds: number | undefined): Promise<void> {
+        const body = { ...defined({ gracePeriodSeconds }), preconditions: { uid } };
+        await this.calls.remove(({ core }) => core.deleteNamespacedPod({ namespace, name, body }));
+    }
+
     async disruptionBudgets(): Promise<readonly DisruptionBudget[]> {
         return this.calls.listAt(BUDGETS, parseBudget);
     }

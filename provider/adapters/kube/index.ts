@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { MkeConfigObject, MkeReleaseObject, PatchOperation, PlanObject, WorkloadObject } from "../../model/mke";
 import type { Requirement } from "../../model/selector";
-import type { DaemonSet, SystemPod } from "../../model/system-pods";
+import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 
 /** The Kubernetes API of one controller, by its admin certificate through SSH. It does and never decides. */
@@ -38,6 +38,8 @@ export interface Kube {
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
     /** By the policy API. */
     evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction>;
+    /** Bypasses disruption budgets. A pod that is missing or has another UID is fine. */
+    deletePod(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<void>;
     /** Of all namespaces. */
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
@@ -166,6 +168,7 @@ export interface PodObject {
     readonly ownerUid?: string;
     /** The scheduler may place the pod on a cordoned Node. */
     readonly toleratesCordon?: true;
+    readonly tolerations?: readonly Toleration[];
     /** Names of its PersistentVolumeClaims; absent if there are none. */
     readonly claims?: readonly string[];
     /** Absent if it has none. */

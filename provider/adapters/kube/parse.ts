@@ -6,6 +6,7 @@ import {
     type NodeObject,
     type NodeTaint,
 } from "../../model/cluster";
+import type { Toleration } from "../../model/system-pods";
 import { Fields } from "./fields";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 
@@ -51,7 +52,7 @@ function notReadyReasonOf(ready: Fields | undefined): string | undefined {
     return ready.text("message") ?? ready.text("reason");
 }
 
-function nonEmpty(items: readonly string[]): readonly string[] | undefined {
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
     return items.length === 0 ? undefined : items;
 }
 
@@ -96,6 +97,7 @@ export const parsePod: Parser<PodObject> = (json) => {
         deleting: metadata.time("deletionTimestamp") !== undefined,
         finalizers: metadata.texts("finalizers"),
         ...defined({ ownerUid: owner?.text("uid"), claims: nonEmpty(claimsOf(pod)) }),
+        ...defined({ tolerations: nonEmpty(pod.inner("spec").list("tolerations").map(parseToleration)) }),
         ...(pod.inner("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
         ...(Object.keys(labels).length > 0 && { labels }),
         ...(conditionOf(pod.inner("status"), "Ready")?.text("status") === "True" && { ready: true }),
@@ -110,6 +112,14 @@ function claimsOf(pod: Fields): string[] {
             ? `${pod.inner("metadata").needed("name")}-${volume.needed("name")}`
             : (volume.inner("persistentVolumeClaim").text("claimName") ?? []),
     );
+}
+
+export function parseToleration(toleration: Fields): Toleration {
+    return {
+        key: toleration.text("key") ?? "",
+        value: toleration.text("operator") === "Exists" ? undefined : (toleration.text("value") ?? ""),
+        effect: toleration.text("effect") ?? "",
+    };
 }
 
 /** An empty key or effect matches every taint. */

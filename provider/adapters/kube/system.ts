@@ -1,17 +1,10 @@
 import { defined } from "../../basics/defined";
-import {
-    BALANCER,
-    type DaemonSet,
-    type PodFault,
-    PROBE,
-    type SystemPod,
-    type Toleration,
-} from "../../model/system-pods";
+import { BALANCER, type DaemonSet, type PodFault, PROBE, type SystemPod } from "../../model/system-pods";
 import { requirementsOf } from "./budgets";
 import { type Calls, unless } from "./calls";
 import { Fields } from "./fields";
 import type { KubeSystem } from "./index";
-import { conditionOf, parsePod } from "./parse";
+import { conditionOf, parsePod, parseToleration } from "./parse";
 import { COMPONENT_LABEL, probePod } from "./probe-pod";
 
 const NAMESPACE = "kube-system";
@@ -134,13 +127,5 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         nodeTerms: terms.length === 0 ? [selector] : evaluable.map((term) => [...selector, ...requirementsOf(term)]),
         tolerations: spec.list("tolerations").map(parseToleration),
         ...(apiHost !== undefined && { apiHost }),
-    };
-}
-
-function parseToleration(toleration: Fields): Toleration {
-    return {
-        key: toleration.text("key") ?? "",
-        value: toleration.text("operator") === "Exists" ? undefined : (toleration.text("value") ?? ""),
-        effect: toleration.text("effect") ?? "",
     };
 }

@@ -15,6 +15,8 @@ export const POOL_ANNOTATION = "pulumi-mke/pool";
 
 /** Operation that cordoned the Node; another cordon is somebody else's. */
 export const CORDON_ANNOTATION = "pulumi-mke/cordoned";
+/** The `key:Effect` of the `drain.evictTaint` that pulumi-mke has set and must remove. */
+export const EVICT_TAINT_ANNOTATION = "pulumi-mke/evict-taint";
 /** Keys of the labels that the program gave the Node, separated by commas: only these are taken away again. */
 export const LABELS_ANNOTATION = "pulumi-mke/labels";
 

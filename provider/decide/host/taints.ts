@@ -60,7 +60,7 @@ export function parseTaint(text: string): NodeTaint {
     return { key, effect, ...(value === undefined || value === "" ? {} : { value }) };
 }
 
-function identityOf({ key, effect }: NodeTaint): string {
+export function identityOf({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
 }
 

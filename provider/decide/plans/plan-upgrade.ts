@@ -3,9 +3,11 @@ import type { ClusterFacts, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { type NodeInputs, kindOf } from "../../model/inputs";
 import { isOlder, isBeforeMinor, minorOf, minorsBehind } from "../../model/k0s-version";
+import { type Maintenance, MAINTENANCE_ANNOTATION } from "../../model/maintenance";
 import { nodeNamed } from "../../model/named";
 import { REPORTS_VERSION, upgradePathProblem, type Upgrader, UPGRADING_ANNOTATION } from "../../model/upgrade";
-import { CORDON_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { identityOf } from "../host/taints";
 import { clusterProblems, describeMember, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
@@ -30,6 +32,9 @@ export interface UpgradeSituation {
     readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
 
+/** A node's turn in a rollout. It has no `target` if the version stays. */
+type Turn = Omit<UpgradeSituation, "target"> & Partial<Pick<UpgradeSituation, "target">>;
+
 export interface VersionChange {
     readonly from: string;
     readonly to: string;
@@ -44,6 +49,10 @@ export interface Upgrade extends VersionChange {
     readonly drain: boolean;
     /** No controller runs the target yet. */
     readonly isFirst: boolean;
+    /** Maintenance that shares the upgrade's turn and drain. */
+    readonly maintenance?: Maintenance;
+    /** The node takes its turn for the maintenance alone. */
+    readonly keepsVersion?: true;
     /** Why the upgrade must wait. These are never errors: Pulumi would not reach the repair or delete that clears them. */
     readonly blockers: readonly Problem[];
 }
@@ -78,17 +87,22 @@ export function installedVersion({ status, binary }: HostFacts): string | undefi
     return status.state === "answers" ? status.version : binary?.version;
 }
 
-function resumes({ host }: UpgradeSituation): boolean {
+function resumes({ host }: Turn): boolean {
     return markerOf(host)?.operation?.kind === "upgrade";
 }
 
 function isDue(situation: UpgradeSituation, from: string): boolean {
-    const { target, host, repair, changesSettings } = situation;
+    const { target, changesSettings } = situation;
     // After a failed start of the new version, changed settings are the fix, and an ordinary update applies them.
     if (resumes(situation)) return from === target ? !changesSettings : isOlder(from, target);
+    return isSettled(situation) && isOlder(from, target);
+}
+
+/** The node is healthy and marked, and no operation on it is unfinished. */
+export function isSettled({ host, repair }: Turn): boolean {
     const marker = markerOf(host);
     const isHealthy = repair.action === "nothing" || repair.action === "adopt";
-    return isHealthy && marker !== undefined && marker.operation === undefined && isOlder(from, target);
+    return isHealthy && marker !== undefined && marker.operation === undefined;
 }
 
 /** Why a node may not move from this version to the target, by an upgrade or by joining. */
@@ -116,11 +130,12 @@ export function upgradeProblem(
     );
 }
 
-function blockersOf(situation: UpgradeSituation): Problem[] {
+export function blockersOf(situation: Turn): Problem[] {
     const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
     const isWorker = inputs.role === "worker";
     const own = isWorker ? undefined : memberAt(cluster.members, peerAddress);
-    const ignoresWorkers = !isWorker || inputs.pool !== undefined || resumes(situation);
+    const hasBegun = resumes(situation) || markerOf(situation.host)?.maintenance?.current !== undefined;
+    const ignoresWorkers = !isWorker || inputs.pool !== undefined || hasBegun;
     const exempt = {
         nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
         memberIds: own === undefined ? departing.memberIds : [own.id],
@@ -128,7 +143,8 @@ function blockersOf(situation: UpgradeSituation): Problem[] {
     };
     const waits = [
         ...(isWorker ? olderControllers(situation) : []),
-        ...(resumes(situation) ? [] : unfinishedUpgrades(situation)),
+        ...(hasBegun ? [] : unfinished(situation, "upgrade", UPGRADING_ANNOTATION)),
+        ...(hasBegun ? [] : unfinished(situation, "maintenance", MAINTENANCE_ANNOTATION)),
         ...exhaustedPool(situation),
     ];
     return [
@@ -138,7 +154,8 @@ function blockersOf(situation: UpgradeSituation): Problem[] {
 }
 
 /** A departing controller counts only if it is a minor version behind: Kubernetes allows any skew between patch releases. */
-function olderControllers({ cluster, target, departing }: UpgradeSituation): string[] {
+function olderControllers({ cluster, target, departing }: Turn): string[] {
+    if (target === undefined) return [];
     const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
     const oldest =
         controllerVersions(cluster).find((version) => minorsBehind(version, target) > 0) ??
@@ -146,11 +163,15 @@ function olderControllers({ cluster, target, departing }: UpgradeSituation): str
     return oldest === undefined ? [] : [`controllers are upgraded first, and one still runs ${oldest}`];
 }
 
-/** A failed or interrupted upgrade stops the rollout, also in later runs. Controllers never wait for workers. */
-function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress, departing }: UpgradeSituation): string[] {
+/** A failed or interrupted turn stops the rollout, also in later runs. Controllers never wait for workers. */
+function unfinished(
+    { cluster, inputs, nodeName, inProgress, departing }: Turn,
+    work: string,
+    annotation: string,
+): string[] {
     const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
     const isUnfinished = ({ name, annotations }: Pick<NodeObject, "name" | "annotations">): boolean =>
-        UPGRADING_ANNOTATION in annotations && !exempt.includes(name);
+        annotation in annotations && !exempt.includes(name);
     const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
     const nodes = cluster.nodes
         .filter(isUnfinished)
@@ -160,17 +181,11 @@ function unfinishedUpgrades({ cluster, inputs, nodeName, inProgress, departing }
         .filter(isUnfinished)
         .filter(({ memberId }) => staying.some(({ id }) => id === memberId));
     return [...nodes.map(({ name }) => `Node ${name}`), ...controllers.map(({ name }) => `controller ${name}`)].map(
-        (subject) => `the upgrade of ${subject} has not completed`,
+        (subject) => `the ${work} of ${subject} has not completed`,
     );
 }
 
-function exhaustedPool({
-    inputs: { pool },
-    cluster: { nodes },
-    nodeName,
-    inProgress,
-    departing,
-}: UpgradeSituation): string[] {
+function exhaustedPool({ inputs: { pool }, cluster: { nodes }, nodeName, inProgress, departing }: Turn): string[] {
     if (pool === undefined) return [];
     const unavailable = awayIn(pool.name, nodes).filter(
         (name) => ![...inProgress, ...departing.nodeNames].includes(name),
@@ -181,7 +196,7 @@ function exhaustedPool({
 }
 
 /** Without another Node for the pods, a drain only causes an outage. Nodes that are temporarily unavailable still count. */
-function canMovePods({ cluster: { nodes }, nodeName }: UpgradeSituation): boolean {
+export function canMovePods({ cluster: { nodes }, nodeName }: Turn): boolean {
     const own = nodeNamed(nodes, nodeName);
     if (own === undefined) return false;
     const isTolerated = ({ key, effect }: NodeTaint): boolean =>
@@ -189,6 +204,7 @@ function canMovePods({ cluster: { nodes }, nodeName }: UpgradeSituation): boolea
         key.startsWith("node.kubernetes.io/") ||
         own.taints.some((taint) => taint.key === key);
     const takesPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
-        (!unschedulable || CORDON_ANNOTATION in annotations) && taints.every(isTolerated);
+        (!unschedulable || CORDON_ANNOTATION in annotations) &&
+        taints.every((taint) => isTolerated(taint) || identityOf(taint) === annotations[EVICT_TAINT_ANNOTATION]);
     return nodes.some((node) => node !== own && takesPods(node));
 }

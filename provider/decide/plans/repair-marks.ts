@@ -2,7 +2,7 @@ import { defined } from "../../basics/defined";
 import type { NodeObject } from "../../model/cluster";
 import { markerOf, ownership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
-import { CORDON_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { annotationOf } from "./plan-common";
 import { failing, QUIET, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledHere, nodeOf } from "../state/scenario";
@@ -29,6 +29,9 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
             ? [`Node ${nodeName} has no owner annotation`]
             : []),
         ...cordon,
+        ...(node?.annotations[EVICT_TAINT_ANNOTATION] === undefined
+            ? []
+            : [`Node ${nodeName} still has the taint of an interrupted drain`]),
         ...serverDrift(host, node),
         ...labelDrift(node, situation.labels),
         ...taintDrift(node, situation.taints),

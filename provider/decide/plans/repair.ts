@@ -20,6 +20,8 @@ import { withRedirect } from "./repair-stranded";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
 import { runsWorker } from "../state/role";
 import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
+import { hasUnfinishedMaintenance } from "./plan-maintenance";
+import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
 import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 
 export type { Repair, RepairSituation } from "./repair-plan";
@@ -66,16 +68,17 @@ function nodeRepair(
 }
 
 /** Its k0s may run with the old settings, with the new ones, or not at all; where it is gone, so is the question. */
-function settingsRepair({ host, role, ...given }: RepairSituation, scenario: Scenario): Repair {
+function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const nothing: Repair = { ...QUIET, drift: [], action: "nothing" };
     if (!isInstalledHere(scenario)) return nothing;
-    const { installFlags, environment, files } = given;
+    const { host, role, installFlags, environment, files } = situation;
     const marker = markerOf(host);
     const lost = lostFlags(marker, host.units[kindOf(role)]?.args, installFlags);
     const isBare = marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
     const drift = [
         ...(marker?.operation?.kind === "reinstall" ? ["an earlier change of its k0s settings was interrupted"] : []),
         ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
+        ...(hasUnfinishedMaintenance(situation) ? [INTERRUPTED_MAINTENANCE] : []),
         ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isBare ? ["the environment of the k0s service differs from the program"] : []),
         ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),

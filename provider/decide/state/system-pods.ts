@@ -9,6 +9,7 @@ import {
     PROBE,
     REQUIRED_DAEMON_SETS,
     type SystemPod,
+    tolerates,
 } from "../../model/system-pods";
 
 /** A container without a readiness probe is Ready between two crashes. It must stay up for this many milliseconds. */
@@ -57,12 +58,7 @@ function runsOn({ nodeTerms, tolerations }: DaemonSet, { labels, taints }: NodeO
         taint.effect === "PreferNoSchedule" ||
         // Kubernetes adds tolerations for these to the pods of every DaemonSet.
         taint.key.startsWith("node.kubernetes.io/") ||
-        tolerations.some(
-            ({ key, value, effect }) =>
-                ["", taint.key].includes(key) &&
-                ["", taint.effect].includes(effect) &&
-                [undefined, taint.value ?? ""].includes(value),
-        );
+        tolerates(tolerations, taint);
     return nodeTerms.some((term) => meetsAll(labels, term)) && taints.every(isTolerated);
 }
 

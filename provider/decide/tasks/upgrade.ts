@@ -2,6 +2,7 @@ import type { HostFacts } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Blocked } from "../plans/pending-joins";
+import { withMaintenance } from "../plans/plan-maintenance";
 import { planUpgrade, type Upgrade, type UpgradeSituation } from "../plans/plan-upgrade";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import { adviceAmong, WOBBLE_MS } from "../state/cluster-health";
@@ -18,19 +19,21 @@ export type NodeUpgrade = Upgrade & NodeUpdate;
 
 export type UpgradePlan = NodeUpgrade & Plan & { readonly host: HostFacts };
 
-/** The upgrade if one is due and the node is fit for it, otherwise the ordinary update. */
+/** The upgrade or maintenance if one is due and the node is fit for it, otherwise the ordinary update. */
 export function decideUpgrade(facts: Facts, edit?: Edit): UpgradePlan | UpdatePlan | Refusal {
     const update = decideUpdate(facts, edit);
     const { requested: inputs, run } = facts;
     const target = upgradeTarget(inputs);
-    if (target === undefined || update.kind !== "repair") return update;
+    if (update.kind !== "repair") return update;
     const { host, repair, changes } = update;
-    const upgrade = planUpgrade({
-        ...{ ...facts, target, inputs, host, repair },
+    const situation = {
+        ...{ ...facts, inputs, host, repair, previous: changes.previous },
         changesSettings: changes.settings !== undefined,
         inProgress: run.upgrading,
         departing: departingNodes(facts),
-    });
+    };
+    const version = target === undefined ? undefined : planUpgrade({ ...situation, target });
+    const upgrade = version?.kind === "refuse" ? version : withMaintenance(situation, version);
     if (upgrade === undefined) return update;
     return isRefusal(upgrade) ? upgrade : { ...update, ...upgrade };
 }

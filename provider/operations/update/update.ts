@@ -11,6 +11,7 @@ import { upgradeTarget } from "../../model/upgrade";
 import type { Run } from "../../run/run";
 import { withUnappliedSecret } from "../../state/deferred-update";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { needsMaintenance } from "../../state/pending-maintenance";
 import { briefSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { needsUpgrade, reportVersion, updateWithUpgrade } from "../upgrade/rolling-upgrade";
@@ -22,7 +23,8 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     await requireSameCluster(olds, inputs);
     const upgrades = needsUpgrade(olds, given);
     if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
-    const apply = upgrades ? updateWithUpgrade : onlyStores(olds, inputs) ? storeInputs : updateOnHost;
+    const takesTurn = upgrades || needsMaintenance(olds, given);
+    const apply = takesTurn ? updateWithUpgrade : onlyStores(olds, inputs) ? storeInputs : updateOnHost;
     const updated = await apply({ run, id, olds, given });
     return { ...updated, outs: withUnappliedSecret(reportVersion(updated.outs), given) };
 }

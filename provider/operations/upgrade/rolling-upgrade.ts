@@ -2,11 +2,13 @@ import { documentPath } from "../../basics/documents";
 import { withLogins } from "../../inputs/controllers";
 import { type GivenInputs, kindOf } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
+import { INTERRUPTED_MAINTENANCE, requestsMaintenance } from "../../model/maintenance";
 import { INTERRUPTED_UPGRADE, isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
 import type { Participant, Rollout } from "../../run/rollout";
 import { isStoredOnly } from "../../state/diff";
 import { storingDrift } from "../../state/failed-update";
 import { inputsOf, type NodeOutputs, outputsOf } from "../../state/outputs";
+import { needsMaintenance, withoutNewMaintenance, withPendingMaintenance } from "../../state/pending-maintenance";
 import { withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
@@ -20,13 +22,18 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: 
     return k0sVersion === undefined || isOlder(k0sVersion, target) || drift.includes(INTERRUPTED_UPGRADE);
 }
 
-/** One node's part in a rolling upgrade: repair it if necessary, prepare it, then upgrade it in its turn or defer (safety.md 26). */
+/** One node's part in a rolling upgrade or maintenance: repair it if necessary, prepare it, then take its turn or defer (safety.md 26, 34). */
 export function updateWithUpgrade(request: UpdateRequest): Promise<Updated> {
     const { run, id, olds, given } = request;
     const inputs = withLogins(given);
     const rollout = run.rolloutOf(olds.clusterId);
     const self: Participant = { nodeName: olds.nodeName, kind: kindOf(inputs.role), log: logOf(inputs) };
     let current: Updated = { outs: withoutPendingUpgrade(olds) };
+    const [upgrades, maintains] = [needsUpgrade(olds, given), needsMaintenance(olds, given)];
+    const postponed = ({ outs, made }: Updated): Updated => ({
+        made,
+        outs: maintains ? withPendingMaintenance(outs, olds) : outs,
+    });
 
     const repairAndPrepare = async (): Promise<Prepared | undefined> => {
         const first = await prepare(newNode(run, inputs, current.outs));
@@ -37,29 +44,31 @@ export function updateWithUpgrade(request: UpdateRequest): Promise<Updated> {
             given: inputsFor(first.version, current.outs, given),
         });
         rollout.noteProgress();
-        if (current.outs.status !== "ready" || !needsUpgrade(current.outs, given)) return undefined;
+        if (current.outs.status !== "ready" || !(maintains || needsUpgrade(current.outs, given))) return undefined;
         const second = await prepare(newNode(run, inputs, current.outs));
         return "group" in second ? second : undefined;
     };
 
     return rollout.participate(self, async () => {
         const prepared = await rollout.prepare(self, repairAndPrepare);
-        if (prepared === undefined) return current;
+        if (prepared === undefined) {
+            const isOpen = current.outs.status !== "ready" || requestsMaintenance(current.outs, given);
+            return isOpen ? postponed(current) : current;
+        }
         const { outs, made } = current;
         const outcome = await inTurn(rollout, self, prepared, () => {
             const node = newNode(run, inputs, outs);
             return upgrade(node).catch((error: unknown) => {
-                throw node.progress.hostChanged
-                    ? storingDrift(error, { id, given, outs, drift: INTERRUPTED_UPGRADE })
-                    : error;
+                const drift = upgrades ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
+                throw node.progress.hostChanged ? storingDrift(error, { id, given, outs, drift }) : error;
             });
         });
         if ("upgraded" in outcome)
             return { outs: outputsOf(given, { ...outcome.upgraded, origin: outs.origin }), made };
-        self.log.line(`warning: upgrade deferred: ${outcome.deferred}`, "quiet");
+        self.log.line(`warning: ${upgrades ? "upgrade" : "maintenance"} deferred: ${outcome.deferred}`, "quiet");
         const rest = { ...request, olds: outs, given: inputsFor(outs.k0sVersion, outs, given) };
         const hasWork = outs.status !== "ready" || !isStoredOnly(editOf(outs, withLogins(rest.given)).changed);
-        return hasWork ? updateOnHost(rest) : { ...storeInputs(rest), made };
+        return postponed(hasWork ? await updateOnHost(rest) : { ...storeInputs(rest), made });
     });
 }
 
@@ -80,8 +89,10 @@ async function inTurn(
     }
 }
 
-/** The inputs to apply to a node that stays on `version` for now: drop-ins for containerd 2 would break its containerd 1. */
-function inputsFor(version: string | undefined, outs: NodeOutputs, given: GivenInputs): GivenInputs {
+/** The inputs to apply to a node whose turn has not come. It stays on `version`, and drop-ins for containerd 2 would break containerd 1. */
+function inputsFor(version: string | undefined, outs: NodeOutputs, requested: GivenInputs): GivenInputs {
+    const given = withoutNewMaintenance(requested, outs);
+    if (upgradeTarget(given) === undefined) return given;
     if (!movesToContainerd2(version ?? outs.k0sVersion ?? "", given.k0s.version ?? "")) return given;
     const others = Object.entries(given.files).filter(([path]) => !isContainerdDropIn(path));
     const dropIns = Object.entries(inputsOf(outs).files).filter(([path]) => isContainerdDropIn(path));

@@ -1,5 +1,6 @@
 /** The two halves of one node's upgrade: the preparation, and the restart under its lock. */
 import { awaitsJoin, type Blocked, blockForPendingJoins } from "../../decide/plans/pending-joins";
+import { isDisruptive, PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
 import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
 import type { Refusal } from "../../decide/plans/refusal";
 import { mostAway } from "../../decide/state/pool";
@@ -49,7 +50,8 @@ export function prepare(node: StoredNode): Promise<Prepared | NotDue> {
 async function checkAndStage(session: Session, olds: NodeOutputs): Promise<End<Prepared | NotDue>> {
     const facts = await gatherFacts(session, "upgrade");
     const plan = decideUpgrade(facts, editOf(olds, facts.inputs));
-    if (plan.kind === "refuse" && plan.stage === PLANNING_UPGRADE) return { refused: plan };
+    if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
+        return { refused: plan };
     if (plan.kind !== "upgrade") return { done: { version: facts.host?.binary?.version } };
     const operation = upgradeOperation({ session, facts, plan, held: NO_LOCK });
     await prepareUpgrade(operation, plan, plan.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS);
@@ -100,7 +102,8 @@ function planTurn({ run, state }: StoredNode, current: Facts): UpgradePlan | Blo
     if (current.inputs.role === "worker") return decide(current);
     const succession = successionOf(run, current);
     const plan = withoutDead<UpgradePlan | Blocked>(current, succession, decide, ({ kind }) => kind === "upgrade");
-    return plan.kind === "upgrade" && plan.restart ? (blockForPendingJoins(current, plan) ?? plan) : plan;
+    const stopsK0s = plan.kind === "upgrade" && (plan.restart || isDisruptive(plan.maintenance));
+    return stopsK0s ? (blockForPendingJoins(current, plan) ?? plan) : plan;
 }
 
 /** An upgrade never continues after a failed drain, and always limits how many workers are unavailable. */

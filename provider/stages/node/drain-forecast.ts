@@ -1,8 +1,9 @@
 /** What a drain would run into. It only reads: even a dry-run eviction would call admission webhooks. */
 import type { DisruptionBudget, Kube, PersistentVolume, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
+import type { DrainInputs } from "../../model/inputs";
 import { meetsAll, type Requirement } from "../../model/selector";
-import { mustGo } from "./drain-round";
+import { podsToEvict } from "./drain-round";
 
 export interface BudgetHold {
     /** Names the budget, the reason and its pods on the Node. */
@@ -17,8 +18,12 @@ export interface DrainForecast {
     readonly localVolumes: readonly string[];
 }
 
-export async function forecastDrain(kube: Kube, nodeName: string): Promise<DrainForecast> {
-    const pods = (await kube.podsOn(nodeName)).filter((pod) => mustGo(pod) && !pod.deleting);
+export async function forecastDrain(
+    kube: Kube,
+    nodeName: string,
+    settings: Partial<DrainInputs> = {},
+): Promise<DrainForecast> {
+    const pods = podsToEvict(await kube.podsOn(nodeName), settings).filter((pod) => !pod.deleting);
     if (pods.length === 0) return { holds: [], localVolumes: [] };
     const claims = pods.flatMap((pod) => (pod.claims ?? []).map((claim) => ({ pod, claim })));
     const local = claims.map(async ({ pod, claim }) => {

@@ -7,8 +7,10 @@ import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
+import { withDrainPolicy } from "./drain-policy";
 import { Drain } from "./drain-round";
-import { type Answer, answer, milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
+import { removeEvictTaint } from "./evict-taint";
+import { type Answer, answer, milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "draining";
@@ -46,6 +48,7 @@ export const uncordonNode = stage(UNCORDONING, COMMAND_SECONDS, async (operation
     const { cluster, nodeName } = operation;
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const node = await cluster.kube.node(nodeName);
+    await removeEvictTaint(operation, node);
     if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
         return nothingToDo("not cordoned");
     await schedulable(operation);
@@ -55,6 +58,7 @@ export const uncordonNode = stage(UNCORDONING, COMMAND_SECONDS, async (operation
 export const liftOwnCordon = stage(UNCORDONING, COMMAND_SECONDS, async (operation: Operation) => {
     const { cluster, held, nodeName } = operation;
     const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
+    await removeEvictTaint(operation, node);
     if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
     await held.prove();
     await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
@@ -67,6 +71,7 @@ export const undoCordon = stage(
     async (operation: Operation) => {
         await operation.held.prove();
         const node = await operation.cluster.kube.node(operation.nodeName);
+        await removeEvictTaint(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined)
             return fate("stays cordoned, because another client cordoned it");
         // Its kubelet is gone, stopped by the removal itself perhaps: nothing would run there.
@@ -108,25 +113,13 @@ export const drainNode = milestone(
         withDrainPolicy(operation, () => evictAll(operation, conditions, deadline)),
 );
 
-/** Applies `drain.onFailure` to a wait that times out. */
-export async function withDrainPolicy({ inputs }: Operation, wait: () => Promise<Outcome>): Promise<Outcome> {
-    try {
-        return await wait();
-    } catch (error) {
-        if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
-        return withWarning(
-            `warning: drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
-        );
-    }
-}
-
 async function evictAll(operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline): Promise<Outcome> {
     const { cluster, nodeName, inputs, held } = operation;
     const prove = async (): Promise<void> => {
         await held.prove();
         await turn.prove();
     };
-    const drain = new Drain(cluster.kube, nodeName, inputs.drain.gracePeriod, prove);
+    const drain = new Drain(cluster.kube, nodeName, inputs.drain, prove);
     return waitFor<Outcome>({
         stage: STAGE,
         host: nodeName,

@@ -4,6 +4,8 @@ import { isWobble } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
+import type { DrainInputs } from "../../model/inputs";
+import { meetsAll, parseSelector } from "../../model/selector";
 import { type Outcome, withWarning } from "../stage";
 
 /**
@@ -23,19 +25,21 @@ export class Drain {
     private readonly selected = new Set<string>();
     /** Owners of pods that arrived during the drain; undefined stands for bare pods. */
     private readonly lateOwners = new Set<string | undefined>();
+    /** Pods that were deleted against their disruption budget. */
+    private readonly deleted: PodObject[] = [];
+    private readonly started = performance.now();
 
     constructor(
         private readonly kube: Kube,
         private readonly nodeName: string,
-        /** Seconds that a pod gets; negative: what the pod says. */
-        private readonly gracePeriod: number,
+        private readonly settings: DrainInputs,
         /** Fails where the drain may not go on. */
         private readonly prove: () => Promise<void>,
     ) {}
 
     async round(): Promise<Look<Outcome>> {
         const all = await this.kube.podsOn(this.nodeName);
-        const { pods, returned } = this.select(all.filter(mustGo));
+        const { pods, returned } = this.select(podsToEvict(all, this.settings));
         const lost = await this.lostWithTheirKubelet(pods);
         if (pods.length === lost.length) return { done: this.outcome(lost, returned) };
         const tried = await this.evictEach(pods.filter((pod) => !pod.deleting));
@@ -66,6 +70,7 @@ export class Drain {
             pods.length === 0 ? "" : `; ${what}: ${names(pods.map((pod) => ({ pod })))}`;
         const evicted = `${counted(this.selected.size, "pod")} evicted`;
         const left =
+            clause("deleted against their disruption budget", this.deleted) +
             clause("not waited for, because the kubelet is unreachable", lost) +
             clause("recreated on the cordoned node and left to stop with it", returned);
         return left === "" ? evicted : withWarning(`warning: ${evicted}${left}`);
@@ -95,8 +100,15 @@ export class Drain {
 
     /** A call that failed and may succeed later is a reason like any other: the other pods go on. */
     private async evict(pod: PodObject): Promise<Eviction> {
+        const { gracePeriod, deleteBlockedPodsAfter = Infinity } = this.settings;
+        const grace = gracePeriod < 0 ? undefined : gracePeriod;
         try {
-            return await this.kube.evict(pod, this.gracePeriod < 0 ? undefined : this.gracePeriod);
+            const eviction = await this.kube.evict(pod, grace);
+            const isBlocked = typeof eviction === "object" && "blocked" in eviction;
+            if (!isBlocked || performance.now() - this.started < deleteBlockedPodsAfter * 1000) return eviction;
+            await this.kube.deletePod(pod, grace);
+            this.deleted.push(pod);
+            return "accepted";
         } catch (error) {
             if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
             return { failed: error.details.what };
@@ -104,8 +116,16 @@ export class Drain {
     }
 }
 
+export function podsToEvict(
+    pods: readonly PodObject[],
+    { podSelector }: Pick<DrainInputs, "podSelector">,
+): PodObject[] {
+    const selector = podSelector === undefined ? [] : (parseSelector(podSelector) ?? []);
+    return pods.filter((pod) => mustGo(pod) && meetsAll(pod.labels ?? {}, selector));
+}
+
 /** DaemonSets put their pods back at once, and mirror pods live in files on the host. What has ended goes in any case. */
-export function mustGo({ mirror, ownerKind, phase }: PodObject): boolean {
+function mustGo({ mirror, ownerKind, phase }: PodObject): boolean {
     const hasEnded = phase === "Succeeded" || phase === "Failed";
     return !mirror && (ownerKind !== "DaemonSet" || hasEnded);
 }

@@ -7,7 +7,8 @@ import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
-import { type DrainConditions, withDrainPolicy } from "./drain-node";
+import type { DrainConditions } from "./drain-node";
+import { withDrainPolicy } from "./drain-policy";
 
 const STAGE = "waiting for volumes to detach";
 const NO_KUBELET = nothingToDo("no kubelet is running to unmount volumes");

@@ -1,3 +1,4 @@
+import type { Annotations } from "../../adapters/kube";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
@@ -35,25 +36,24 @@ export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
-        const { cluster, clusterFacts, held, kind, nodeName } = operation;
+        const { held, kind } = operation;
         await held.prove();
         if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
         const begun = markerOf(operation.hostFacts)?.operation;
         const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
         await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
-        if (nodeNamed(clusterFacts.nodes, nodeName) !== undefined)
-            await cluster.kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: to });
-        await annotatePlainController(operation, to);
+        await annotateProgress(operation, { [UPGRADING_ANNOTATION]: to });
         if (kind === "controller") await permitMixedVersions(operation, to);
     },
 );
 
-/** A controller without a Node holds the others back through its EtcdMember. `null` removes the annotation. */
-async function annotatePlainController(operation: HostOperation, version: string | null): Promise<void> {
+/** Annotates the Node, or the EtcdMember of a controller without one. */
+export async function annotateProgress(operation: HostOperation, annotations: Annotations): Promise<void> {
+    const { cluster, nodeName } = operation;
     const object = ownObject(operation);
-    if (runsWorkloads(operation) || object === undefined) return;
-    const annotations = { [UPGRADING_ANNOTATION]: version };
-    await operation.cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
+    if (!runsWorkloads(operation))
+        return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
+    if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);
 }
 
 export async function permitMixedVersions(
@@ -106,17 +106,10 @@ export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        const {
-            cluster: { kube },
-            held,
-            nodeName,
-        } = operation;
-        await held.prove();
+        await operation.held.prove();
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
-        const node = runsWorkloads(operation) ? await kube.node(nodeName) : undefined;
-        if (node !== undefined) await kube.annotateNode(nodeName, { [UPGRADING_ANNOTATION]: null });
-        await annotatePlainController(operation, null);
+        await annotateProgress(operation, { [UPGRADING_ANNOTATION]: null });
         await releaseUpgradeRecord(operation);
     },
 );

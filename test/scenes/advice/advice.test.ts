@@ -6,6 +6,7 @@ import { TOPICS } from "../../../provider/model/topics";
 import { CASES } from "./cases";
 import { ForkedCases } from "../../world/soak/forked";
 import { BOOTSTRAP_CASES } from "../bootstrap/cases";
+import { ROLLOUT_CASES } from "../rollout/cases";
 
 describe("the advice of a refusal", () => {
     const cases = new ForkedCases(join(__dirname, "runner.js"));
@@ -17,7 +18,7 @@ describe("the advice of a refusal", () => {
             readFileSync(join(__dirname, `../e2e/${name}.test.js`), "utf8"),
         );
         const untested = TOPICS.filter(
-            (topic) => ![...CASES, ...BOOTSTRAP_CASES].some((one) => one.topic === topic),
+            (topic) => ![...CASES, ...BOOTSTRAP_CASES, ...ROLLOUT_CASES].some((one) => one.topic === topic),
         ).filter((topic) => !edits.some((text) => text.includes(`#${topic}`)));
         assert.deepEqual(untested, [], "add a case under test/scenes/advice");
     });

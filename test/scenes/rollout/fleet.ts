@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import type { Bag } from "../../../provider/model/bag";
+import type { Topic } from "../../../provider/model/topics";
 import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
 import { register } from "../../world/soak/sdk-program";
 import { type Outcome, Stack, type UpOptions } from "../../world/soak/stack";
@@ -22,6 +23,8 @@ export interface FleetProgram {
 
 export interface RolloutCase {
     readonly title: string;
+    /** The runbook section whose advice the case follows. */
+    readonly topic?: Topic;
     /** Its hosts already form a cluster, which the stack adopts before `play`. */
     readonly start: FleetProgram;
     /** Workers use the first controller directly, instead of a node-local load balancer. */

@@ -60,6 +60,8 @@ export function fakeHost(
         createJoinToken: async () => ({ token: JOIN_TOKEN, id: "abcdef" }),
         invalidateJoinToken: nothing,
         installService: nothing,
+        isRebootRequired: async () => false,
+        reboot: nothing,
         runCommand: async () => ({ exitCode: 0, output: "" }),
         service: nothing,
         releasePodAddresses: nothing,

@@ -53,6 +53,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             return true;
         },
         podsOn: async () => objects.pods,
+        deletePod: async ({ uid }) => void (objects.pods = without(objects.pods, uid)),
         evict: async ({ uid }) => {
             objects.pods = without(objects.pods, uid);
             return "accepted";
@@ -95,6 +96,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
     };
     const kube = recorded("kube", calls, own, answers, {
         evict: ({ namespace, name }, grace) => `${namespace}/${name} ${grace ?? "as it says"}`,
+        deletePod: ({ namespace, name }) => `${namespace}/${name}`,
         setUnschedulable: (name, unschedulable) => `${name} ${unschedulable}`,
         patchEtcdMember: (name, uid, { leave }) =>
             `${name} ${uid} ${leave === undefined ? "annotated" : `leave=${leave}`}`,

@@ -13,4 +13,5 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "unknown-names",
     "check-flags",
     "check-reset",
+    "reboot-required",
 ]);

@@ -95,6 +95,7 @@ init_system() {
 
 machine() {
     say machine-id "$(machine_id)"
+    say boot-id "$(first_line /proc/sys/kernel/random/boot_id)"
     say host-name "$(first_line /proc/sys/kernel/hostname)"
     addresses | while IFS= read -r address; do say address "$address"; done
     if [ -e /etc/os-release ]; then

@@ -52,6 +52,10 @@ export class SimHost {
     files = new FileSystem();
     units: ServiceManager;
     powered = true;
+    /** How often it was powered on again; its boot ID follows from this. */
+    boots = 0;
+    /** How long it is off during a reboot. */
+    bootSeconds = 45;
     /** What a process list of it would show of our logins. */
     readonly commandLines: string[] = [];
     /** Users, each with a group of its name. */
@@ -155,6 +159,7 @@ export class SimHost {
     powerOn(): void {
         this.world.act(() => {
             this.powered = true;
+            this.boots += 1;
             this.happened("power on");
             this.files.removeTree("/run/k0s");
             this.units.powerOn();

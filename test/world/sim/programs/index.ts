@@ -51,6 +51,8 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     unit: material.unit,
     resolve: material.resolve,
     "run-command": files.runCommand,
+    "reboot-required": service.rebootRequired,
+    reboot: service.reboot,
     "release-pod-addresses": k0s.releasePodAddresses,
 };
 

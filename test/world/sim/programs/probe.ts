@@ -65,6 +65,7 @@ function machine(host: SimHost): Line[] {
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
     return [
         ["machine-id", host.machineId],
+        ["boot-id", `${host.machineId}-${host.boots}`],
         ["host-name", host.hostName],
         ...host.addresses.map((address): Line => ["address", address]),
         ...file(host, "os-release-b64", "/etc/os-release"),

@@ -6,6 +6,7 @@ import { type Program, ProgramFailure, type Values } from "./program";
 
 /** Flags that k0s 1.36 refuses without a value. */
 const SWITCHES = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
+const SHUTDOWN_SECONDS = 3;
 /** Made by `k0s install controller`, deleted by `k0s reset`. */
 export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler"];
 const SECRET_LINE =
@@ -48,6 +49,18 @@ export const service: Program = (host, values) => {
         throw new ProgramFailure(`there is no service ${values.get("SERVICE")}`);
     }
     act(unit, action);
+    return "";
+};
+
+export const rebootRequired: Program = ({ files }, values) => (files.exists(values.get("FLAG_FILE")) ? "yes" : "no");
+
+export const reboot: Program = (host) => {
+    const { clock } = host.world;
+    clock.after(SHUTDOWN_SECONDS, () => {
+        host.powerOff();
+        host.files.remove("/run/reboot-required");
+        if (host.bootSeconds < Infinity) clock.after(host.bootSeconds, () => host.powerOn());
+    });
     return "";
 };
 

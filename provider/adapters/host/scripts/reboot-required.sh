@@ -1,0 +1,28 @@
+#!/bin/sh
+# in:  FLAG_FILE (which Debian's and Ubuntu's packages create)
+# out: yes, no, or unknown if the distribution's tool is missing
+
+# ask CODE COMMAND…: the command exits with CODE if a reboot is required, and with 0 if not
+ask() {
+    required=$1
+    shift
+    code=0
+    said=$("$@" 2>&1) || code=$?
+    case $code in
+    0) printf no ;;
+    "$required") printf yes ;;
+    *) fail "$* exited with code $code: $said" ;;
+    esac
+}
+
+if [ -e "$FLAG_FILE" ]; then
+    printf yes
+elif have needs-restarting; then
+    ask 1 needs-restarting -r
+elif have zypper; then
+    ask 102 zypper needs-rebooting
+elif have dpkg; then
+    printf no
+else
+    printf unknown
+fi

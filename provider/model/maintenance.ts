@@ -1,0 +1,59 @@
+import { bagOf } from "./bag";
+
+/** On a Node, or the EtcdMember of a controller without one, from before its drain until its maintenance has completed. */
+export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
+
+export const INTERRUPTED_MAINTENANCE = "the maintenance of this node did not complete";
+export const PENDING_MAINTENANCE = "maintenance pending";
+
+/** Work on the host of a drained node. */
+export interface MaintenanceInputs {
+    /** A node is maintained once for each new value. */
+    readonly id: string;
+    readonly commands: readonly string[];
+    readonly reboot: "always" | "if-required" | "never";
+    /** Commands that run once the node is back in service. */
+    readonly verify: readonly string[];
+    /** Seconds for `commands`, and again for `verify`. */
+    readonly timeout: number;
+    /** Seconds for the host to come back. */
+    readonly rebootTimeout: number;
+}
+
+/** In the host's marker, which outlives a killed run's state. */
+export interface MaintenanceRecord {
+    /** The latest IDs that the node has completed or was created with, oldest first. */
+    readonly done: readonly string[];
+    /** The maintenance that has begun and not completed. */
+    readonly current?: {
+        readonly id: string;
+        /** Set once the commands have succeeded: the boot in which they ran. */
+        readonly bootId?: string;
+    };
+}
+
+/** What is left of one node's maintenance. */
+export interface Maintenance {
+    /**
+     * The first step that remains. `release` only proves the node's health and returns it to service, because the program has given up
+     * an unfinished maintenance. With `nothing`, the host has completed this ID, and only the state does not know.
+     */
+    readonly from: "commands" | "reboot" | "verify" | "release" | "nothing";
+    /** The host's record once it has completed. */
+    readonly completed: MaintenanceRecord;
+}
+
+export function isMaintenanceRecord(value: unknown): value is MaintenanceRecord {
+    const { done, current = { id: "" } } = bagOf(value);
+    const { id, bootId = "" } = bagOf(current);
+    return Array.isArray(done) && [...(done as unknown[]), id, bootId].every((text) => typeof text === "string");
+}
+
+type Maintainable = Readonly<Partial<Record<"maintenance", unknown>>>;
+
+/** Only a new ID counts, so that a failed command can be corrected without repeating the finished nodes. */
+export function requestsMaintenance(before: Maintainable, { maintenance }: Maintainable): boolean {
+    // In a preview, the whole input may be unknown.
+    const { id = maintenance } = bagOf(maintenance);
+    return id !== undefined && id !== bagOf(before.maintenance)["id"];
+}

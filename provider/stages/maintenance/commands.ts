@@ -1,0 +1,32 @@
+import type { Deadline } from "../../basics/deadline";
+import { runCommands } from "../hooks";
+import type { Machine } from "../operation";
+import { type Limit, milestone, onlyWhere } from "../stage";
+
+const RUNNING = "running the maintenance commands";
+const VERIFYING = "verifying the maintenance";
+
+type List = "commands" | "verify";
+
+const limit: Limit = ({ maintenance }) => maintenance.timeout;
+const has = (list: List) => (machine: Machine) => commandsOf(machine, list).length > 0;
+
+export const runMaintenanceCommands = onlyWhere(
+    has("commands"),
+    milestone(RUNNING, limit, (machine: Machine, deadline: Deadline) => run(machine, "commands", RUNNING, deadline)),
+);
+
+/** Runs while the maintenance is still recorded, so a failure holds the other nodes back. */
+export const runVerification = onlyWhere(
+    has("verify"),
+    milestone(VERIFYING, limit, (machine: Machine, deadline: Deadline) => run(machine, "verify", VERIFYING, deadline)),
+);
+
+function commandsOf({ inputs }: Machine, list: List): readonly string[] {
+    return inputs.maintenance?.[list] ?? [];
+}
+
+function run(machine: Machine, list: List, stage: string, deadline: Deadline): Promise<string> {
+    const described = { stage, input: `maintenance.${list}`, limit: "maintenance.timeout" };
+    return runCommands(machine, commandsOf(machine, list), described, deadline);
+}

@@ -1,0 +1,62 @@
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { CommandError, ConnectionError, HostKeyError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import type { HostOperation } from "../operation";
+import { answer, milestone, stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+
+const ASKING = "checking whether a reboot is required";
+const WAITING = "waiting for the host to reboot";
+/** Milliseconds for one command, because a connection to a host that has gone down never responds. */
+const ATTEMPT = 20_000;
+/** `needs-restarting` loads the package database. */
+const ASKING_SECONDS = 300;
+
+export const decideReboot = milestone(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    const isRequired = await operation.target.isRebootRequired(deadline);
+    if (isRequired !== undefined) return answer(isRequired, isRequired ? "yes" : "no");
+    throw new RefusedError({
+        stage: ASKING,
+        host: operation.target.address,
+        what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
+        advice: 'Install `needs-restarting` (dnf-utils), or set `maintenance.reboot` to "always" or "never".',
+    });
+});
+
+/** The connection may close before the command's result arrives, so only a new boot ID proves a reboot. */
+export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    const { target, kind, held, log, clusterFacts } = operation;
+    await target.service("enable", kind, deadline);
+    await held.prove();
+    if (kind === "controller" && clusterFacts.members.length <= 2)
+        log.line("the Kubernetes API is unavailable until this controller has rebooted", "quiet");
+    await target.reboot(deadline.within(ATTEMPT)).catch((error: unknown) => {
+        if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
+    });
+});
+
+export const waitForBoot = milestone(
+    WAITING,
+    ({ maintenance }) => maintenance.rebootTimeout,
+    (operation: HostOperation, deadline: Deadline) =>
+        waitFor<string>({
+            stage: WAITING,
+            host: operation.target.address,
+            deadline,
+            interval: 1000,
+            advice: "Check the machine's console, or raise `maintenance.rebootTimeout`.",
+            look: () => checkBoot(operation, deadline.within(ATTEMPT)).catch(whileBooting),
+        }),
+);
+
+async function checkBoot({ target, inputs, hostFacts }: HostOperation, deadline: Deadline): Promise<Look<string>> {
+    const { bootId } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    if (bootId === undefined || bootId === hostFacts.bootId) return { seen: "the host has not gone down yet" };
+    return { done: `boot ID ${bootId}` };
+}
+
+/** A host that shuts down or boots may reject logins and fail commands. */
+function whileBooting(error: unknown): Look<string> {
+    const isTransient = [ConnectionError, CommandError, TimeoutError].some((type) => error instanceof type);
+    if (!isTransient || error instanceof HostKeyError) throw error;
+    return { seen: reasonOf(error) };
+}

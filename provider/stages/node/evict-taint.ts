@@ -1,0 +1,76 @@
+/** `drain.evictTaint` moves the pods off that a drain leaves, such as those of DaemonSets. */
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { ApiError } from "../../basics/errors";
+import { counted, shortList } from "../../basics/text";
+import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
+import { identityOf, parseTaint } from "../../decide/host/taints";
+import { hasWorkingKubelet } from "../../decide/state/readiness";
+import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { tolerates } from "../../model/system-pods";
+import type { Operation } from "../operation";
+import { milestone, onlyWhere, type Outcome } from "../stage";
+import { withDrainPolicy } from "./drain-policy";
+
+const STAGE = "tainting the Node";
+const ATTEMPTS = 5;
+
+/** Runs after the evictions, because Kubernetes ignores disruption budgets when it deletes pods for a taint. */
+export const applyEvictTaint = onlyWhere(
+    ({ inputs }: Operation) => inputs.drain.evictTaint !== undefined,
+    milestone(
+        STAGE,
+        ({ drain }) => drain.timeout,
+        async (operation: Operation, deadline: Deadline) => {
+            const taint = parseTaint(operation.inputs.drain.evictTaint ?? "");
+            await operation.held.prove();
+            await addTaint(operation, taint);
+            const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
+            const look = (): Promise<Look<Outcome>> => checkPods(operation, taint);
+            return withDrainPolicy(operation, () =>
+                waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, look }),
+            );
+        },
+    ),
+);
+
+/** A taint that another client has set stays theirs. The annotation comes first, so that a killed run leaves no unknown taint. */
+async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
+    const { cluster, nodeName } = operation;
+    const has = ({ taints }: NodeObject): boolean => taints.some((one) => identityOf(one) === identityOf(taint));
+    const node = await cluster.kube.node(nodeName);
+    if (node === undefined || has(node)) return;
+    await removeEvictTaint(operation, node);
+    await cluster.kube.annotateNode(nodeName, { [EVICT_TAINT_ANNOTATION]: identityOf(taint) });
+    await changeTaints(operation, (current) => (has(current) ? current.taints : [...current.taints, taint]));
+}
+
+async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: NodeTaint): Promise<Look<Outcome>> {
+    const [node, pods] = await Promise.all([kube.node(nodeName), kube.podsOn(nodeName)]);
+    const evicts = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
+    const leaving = pods.filter(({ mirror, tolerations = [] }) => evicts && !mirror && !tolerates(tolerations, taint));
+    if (leaving.length === 0) return { done: identityOf(taint) };
+    const names = shortList(leaving.map(({ namespace, name }) => `${namespace}/${name}`));
+    return { seen: `${counted(leaving.length, "pod")} left: ${names}` };
+}
+
+/** Follows the Node's annotation, because the input may have changed since the drain. */
+export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
+    const noted = node?.annotations[EVICT_TAINT_ANNOTATION];
+    if (noted === undefined) return;
+    await operation.held.prove();
+    await changeTaints(operation, ({ taints }) => taints.filter((taint) => identityOf(taint) !== noted));
+    await operation.cluster.kube.annotateNode(operation.nodeName, { [EVICT_TAINT_ANNOTATION]: null });
+}
+
+/** Kubernetes itself sets and removes taints at any moment, so a conflict is retried. */
+async function changeTaints(
+    { cluster: { kube }, nodeName }: Operation,
+    change: (node: NodeObject) => readonly NodeTaint[],
+): Promise<void> {
+    for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+        const node = await kube.node(nodeName);
+        if (node === undefined || (await kube.taintNode(nodeName, change(node), node.resourceVersion))) return;
+    }
+    const what = `Node ${nodeName} was modified by another client during each of ${ATTEMPTS} attempts`;
+    throw new ApiError({ stage: STAGE, what, retryable: true });
+}

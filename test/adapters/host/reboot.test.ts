@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { programBody } from "../../../provider/adapters/host/scripts";
+import { temporaryFolder } from "../../world/support/program";
+
+describe("the script that asks whether a reboot is required", () => {
+    let folder: ReturnType<typeof temporaryFolder>;
+    beforeEach(() => void (folder = temporaryFolder("reboot")));
+    afterEach(() => folder.remove());
+
+    /** Runs it with only these tools, each of which exits with the given code. */
+    function answerWith(tools: Readonly<Record<string, number>>): string {
+        for (const [name, code] of Object.entries(tools))
+            writeFileSync(join(folder.path, name), `#!/bin/sh\nexit ${code}\n`, { mode: 0o755 });
+        const env = { PATH: folder.path, FLAG_FILE: join(folder.path, "flag") };
+        const input = programBody("reboot-required");
+        const { stdout, stderr } = spawnSync("/bin/sh", ["-eu"], { input, env, encoding: "utf8" });
+        return stdout + stderr.trim();
+    }
+
+    for (const [tools, expected] of [
+        [{ dpkg: 0, flag: 0 }, "yes"],
+        [{ dpkg: 0 }, "no"],
+        [{ "needs-restarting": 1 }, "yes"],
+        [{ "needs-restarting": 0 }, "no"],
+        [{ zypper: 102 }, "yes"],
+        [{ zypper: 0 }, "no"],
+        [{ zypper: 7 }, "zypper needs-rebooting exited with code 7:"],
+        [{}, "unknown"],
+    ] as const) {
+        it(`prints "${expected}" with ${JSON.stringify(tools)}`, () => assert.equal(answerWith(tools), expected));
+    }
+});

@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import type { PodObject } from "../../../provider/adapters/kube";
+import { TimeoutError } from "../../../provider/basics/errors";
+import type { DrainInputs } from "../../../provider/model/inputs";
+import { meetsAll, parseSelector } from "../../../provider/model/selector";
+import { drain } from "../../../provider/pipelines/drain";
+import { liftOwnCordon } from "../../../provider/stages/node/drain-node";
+import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
+import { only } from "../../world/support/fake-calls";
+import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { failuresOf } from "../../world/support/node-bags";
+
+const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
+const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
+const evictTaint = "example.com/evict=true:NoExecute";
+const BLOCKED: SceneOptions["kube"] = { evict: async () => ({ blocked: "its budget" }) };
+
+function pod(name: string, change: Partial<PodObject> = {}): PodObject {
+    const plain = { phase: "Running", ownerKind: "ReplicaSet", mirror: false, deleting: false, finalizers: [] };
+    return { namespace: "shop", name, uid: name, labels: { app: name }, ...plain, ...change };
+}
+
+function draining(pods: readonly PodObject[], settings: Partial<DrainInputs>, kube: SceneOptions["kube"] = {}): Scene {
+    const world = scene({ inputs: { drain: { ...DRAIN, ...settings } }, kube });
+    world.kube.pods = [...pods];
+    return world;
+}
+
+const podsIn = ({ kube }: Scene): string[] => kube.pods.map(({ name }) => name);
+const taintsIn = ({ kube, operation }: Scene) => kube.nodes.find(({ name }) => name === operation.nodeName)?.taints;
+
+describe("the options of a drain", () => {
+    it("select pods as kubectl's label selectors do", () => {
+        const matches = (text: string): boolean =>
+            meetsAll({ app: "db", tier: "a" }, parseSelector(text) ?? assert.fail(text));
+        const matching = ["app=db", "app == db", "app!=web", "zone!=a", "tier in (a, b),app", "!zone,tier notin (b)"];
+        const others = ["app=web", "app!=db", "app=db,tier=b", "zone", "!app", "tier notin (a,b)", "zone in (a)"];
+        assert.deepEqual([...matching, ...others].filter(matches), matching);
+    });
+
+    it("are rejected if they are malformed or could not take effect", () => {
+        for (const podSelector of ["", "a=b,", "a in (b", "a in ()", "a b", "a=b=c", "a>1", "-a=b", "a=b c"])
+            assert.match(failuresOf({ drain: { podSelector } })["drain.podSelector"] ?? "", /^must /, podSelector);
+        assert.deepEqual(failuresOf({ drain: { deleteBlockedPodsAfter: 300 } }), {
+            "drain.deleteBlockedPodsAfter": "must be less than drain.timeout",
+        });
+    });
+
+    it("leave the pods running that podSelector does not match", async () => {
+        const world = draining([pod("web"), pod("disk")], { podSelector: "app!=disk" });
+        await drain(world.operation);
+        assert.deepEqual(podsIn(world), ["disk"]);
+    });
+
+    it("delete a pod that a budget holds only after deleteBlockedPodsAfter", async () => {
+        const patient = draining([pod("db")], { deleteBlockedPodsAfter: 20, timeout: 0.1 }, BLOCKED);
+        await assert.rejects(drain(patient.operation), TimeoutError);
+        assert.deepEqual(podsIn(patient), ["db"]);
+        const impatient = draining([pod("db")], { deleteBlockedPodsAfter: 0 }, BLOCKED);
+        await drain(impatient.operation);
+        assert.deepEqual(only(impatient.calls, "kube deletePod"), ["kube deletePod shop/db"]);
+    });
+
+    it("set evictTaint from the end of the evictions until the uncordon", async () => {
+        const tolerations = [{ key: "", value: undefined, effect: "" }];
+        const world = draining([pod("web"), pod("proxy", { ownerKind: "DaemonSet", tolerations })], { evictTaint });
+        await drain(world.operation);
+        assert.deepEqual([podsIn(world), taintsIn(world)], [["proxy"], [TAINT]]);
+        await liftOwnCordon(world.operation);
+        assert.deepEqual(taintsIn(world), []);
+    });
+
+    it("do not set evictTaint while a budget holds a pod", async () => {
+        const world = draining([pod("db")], { evictTaint, timeout: 0.1 }, BLOCKED);
+        await assert.rejects(drain(world.operation), TimeoutError);
+        assert.deepEqual(only(world.calls, "kube taintNode"), []);
+    });
+
+    it("wait for the pods that do not tolerate evictTaint, and remove it if they stay", async () => {
+        const world = draining([pod("logs", { ownerKind: "DaemonSet" })], { evictTaint, timeout: 0.1 });
+        await assert.rejects(drain(world.operation), /1 pod left: shop\/logs/);
+        assert.deepEqual(taintsIn(world), []);
+    });
+
+    it("keep the same taint if another client has set it", async () => {
+        const world = draining([], { evictTaint });
+        world.kube.nodes = world.kube.nodes.map((node) => ({ ...node, taints: [TAINT] }));
+        await applyEvictTaint(world.operation);
+        await liftOwnCordon(world.operation);
+        assert.deepEqual(taintsIn(world), [TAINT]);
+    });
+});
