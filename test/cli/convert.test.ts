@@ -48,6 +48,24 @@ const WITH_VARIABLES =
 
 describe("the program that convert prints", function () {
     this.timeout("2m");
+
+    it("carries k0sctl's drain options over, which hostsFromFile leaves out", () => {
+        const text =
+            k0sctl("role: controller+worker, ssh: { address: c1 }", "role: worker, ssh: { address: w1 }") +
+            "  options:\n    drain: { timeout: 1m30s, gracePeriod: 0s, podSelector: app!=disk, force: false }\n" +
+            "    evictTaint: { enabled: true }\n";
+        const drain = { timeout: 90, podSelector: "app!=disk" };
+        const program = convert(text);
+        assert.deepEqual(
+            execute(program).resources.map((args) => args["drain"]),
+            [drain, { ...drain, evictTaint: "k0sctl.k0sproject.io/evict=true:NoExecute" }],
+        );
+        assert.match(program, /force: false is ignored/);
+        assert.deepEqual(
+            argumentsIn(text).map((args) => args["drain"]),
+            [undefined, undefined],
+        );
+    });
     const folder = new HostsFolder();
     after(() => folder.remove());
 

@@ -7,6 +7,7 @@ import type { Listed, LocalFiles } from "../listed";
 import { checkHostCount } from "../validate";
 import type { Field } from "./field";
 import { readHost, withPrefix } from "./host";
+import { readOptions } from "./options";
 
 export type Format = "k0sctl" | "mke4" | "mkectl-hosts";
 
@@ -29,7 +30,12 @@ const IGNORED = new Map([
     ["options", "is not converted; see the inputs drain and timeouts"],
 ]);
 
-export function listK0sctl(root: Field, format: Format, report: Reporter, local: LocalFiles & Overrides): Listed {
+export function listK0sctl(
+    root: Field,
+    format: Format,
+    report: Reporter,
+    local: LocalFiles & Overrides & { readonly deferred?: boolean },
+): Listed {
     const allowsFlat = format === "mkectl-hosts";
     const spec = allowsFlat ? root : root.child("spec");
     const k0s = spec.child("k0s");
@@ -39,6 +45,8 @@ export function listK0sctl(root: Field, format: Format, report: Reporter, local:
         root.error("this mkectl hosts file has no roles, like the one for an MKE 3 upgrade; add role to each host");
     }
 
+    // Only in a generated program: through `hostsFromFile`, new inputs would show up as changes of existing nodes.
+    const withOptions = format === "k0sctl" && local.deferred === true ? readOptions(spec.child("options")) : undefined;
     const metadata = root.child("metadata");
     const others = allowsFlat ? [] : spec.remaining().filter(({ isSet }) => isSet);
     const ignored = [
@@ -58,7 +66,7 @@ export function listK0sctl(root: Field, format: Format, report: Reporter, local:
     const hosts = checkHostCount(entries.length, report)
         ? entries.flatMap((entry) => readHost(entry, options) ?? [])
         : [];
-    return { cluster: {}, hosts, originsOf, resolvesBinaryPath: true };
+    return { cluster: {}, hosts: withOptions ? hosts.map(withOptions) : hosts, originsOf, resolvesBinaryPath: true };
 }
 
 const FIELD_NAMES = new Map<string | number, string>(
