@@ -40,7 +40,7 @@ export interface DefaultCluster {
     readonly workers: readonly Machine[];
     readonly release: Release;
     /** These override the inputs of the components. */
-    readonly controlPlane?: Pick<MkeControlPlaneArgs, "backup">;
+    readonly controlPlane?: Pick<MkeControlPlaneArgs, "backup" | "maintenance" | "drain">;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
 

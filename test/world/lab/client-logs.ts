@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { LAB_DIR, type Machine } from "./machines";
+
+/** Longer than the timeout of a request. A longer silence means that no client was running. */
+const SILENCE_SECONDS = 15;
+
+/** Collects the logs of client.yaml's pods from the machines' disks, because a pod's log is deleted with it. */
+export class ClientLogs {
+    private readonly logs = new Map<string, string>();
+    private isStopped = false;
+    private readonly collecting: Promise<void>;
+
+    constructor(private readonly workers: readonly Machine[]) {
+        this.collecting = this.keepCollecting();
+    }
+
+    /** Asserts that some client was running at all times, and that no request has failed. */
+    async assertServed(): Promise<void> {
+        await this.collect();
+        const lines = [...[...this.logs.values()].join("\n").matchAll(/^(\S+) stdout F (.*)$/gm)];
+        const failed = lines.filter(([, , response]) => response !== "hello").map(([line]) => line);
+        console.log(`lab: ${this.logs.size} clients made ${lines.length} requests: ${failed.length} failed`);
+        assert.deepEqual(failed, []);
+        assert.notEqual(lines.length, 0);
+        const times = [...lines.map(([, time = ""]) => Date.parse(time)), Date.now()].sort((a, b) => a - b);
+        const silence = Math.max(...times.slice(1).map((time, index) => time - (times[index] ?? time))) / 1000;
+        assert.ok(silence < SILENCE_SECONDS, `no client was running for ${silence} s`);
+    }
+
+    async stop(): Promise<void> {
+        this.isStopped = true;
+        await this.collecting;
+    }
+
+    private async keepCollecting(): Promise<void> {
+        for (; !this.isStopped; await sleep(500)) await this.collect();
+    }
+
+    private async collect(): Promise<void> {
+        for (const { name } of this.workers) {
+            const pods = join(LAB_DIR, "hosts", name, "root/var/log/pods");
+            const files = await readdir(pods, { recursive: true }).catch(() => []);
+            for (const file of files.filter((path) => /^default_client-.*\.log$/.test(path))) {
+                const text = await readFile(join(pods, file), "utf8").catch(() => undefined);
+                if (text !== undefined) this.logs.set(join(pods, file), text);
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { bootMachine, killMachine, LAB_DIR, type Machine } from "./machines";
+
+/** Milliseconds for the killed processes to exit. */
+const POWER_OFF = 3000;
+
+/** Boots a machine again once it has shut down: with `--keep-unit`, systemd-nspawn exits on a reboot. */
+export class Firmware {
+    /** Names of the machines that have shut down, in order. */
+    readonly rebooted: string[] = [];
+    private isStopped = false;
+    private action: (() => void) | undefined;
+    private readonly watching: Promise<unknown>;
+
+    constructor(machines: readonly Machine[]) {
+        this.watching = Promise.all(machines.map((machine) => this.watch(machine)));
+    }
+
+    whileNextIsDown(action: () => void): void {
+        this.action = action;
+    }
+
+    async stop(): Promise<void> {
+        this.isStopped = true;
+        await this.watching;
+    }
+
+    private async watch(machine: Machine): Promise<void> {
+        for (; !this.isStopped; await sleep(500)) {
+            if (await isRunning(machine)) continue;
+            this.rebooted.push(machine.name);
+            this.action?.();
+            this.action = undefined;
+            await killMachine(machine);
+            await sleep(POWER_OFF);
+            await bootMachine(machine);
+        }
+    }
+}
+
+/** Once all units have stopped, systemd would only wait 90 s for containerd's shims, which ignore SIGTERM. */
+async function isRunning({ name }: Machine): Promise<boolean> {
+    const read = (file: string): Promise<string> => readFile(join(LAB_DIR, "hosts", name, file), "utf8");
+    const status = await readFile(`/proc/${(await read("pid")).trim()}/stat`, "utf8").catch(() => "");
+    return /\(systemd-nspawn\) [^Z]/.test(status) && !/Reached target .*System Reboot/.test(await read("console.log"));
+}

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { after, it } from "mocha";
+import { endNow } from "../support/engine-processes";
+import { assertCluster } from "./checks";
+import { Clients } from "./client";
+import { ClientLogs } from "./client-logs";
+import {
+    addMachine,
+    type DefaultCluster,
+    defaultProgram,
+    describeOnDefaultCluster,
+    releaseOf,
+    timed,
+} from "./default-cluster";
+import { Firmware } from "./firmware";
+import { binaryIn } from "./from-blank";
+import { c1, c2, c3, type Machine, machineAt, on, w1 } from "./machines";
+
+const w2 = machineAt("w2", 22);
+const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
+const ALL = [...CONTROLLERS, ...WORKERS];
+const LOG = "/etc/maintenance.log";
+
+/** The taint stops a node's own client before the node goes down. */
+function round(id: string, reboot: "always" | "if-required") {
+    const commands = [`echo ${id} >> ${LOG}`, "touch /run/reboot-required"];
+    return { maintenance: { id, commands, reboot }, drain: { evictTaint: "example.com/evict=true:NoExecute" } };
+}
+
+function linesOn(machines: readonly Machine[]): Promise<string[]> {
+    return Promise.all(machines.map(async (machine) => (await on(machine, `cat ${LOG}`)).trim().replaceAll("\n", " ")));
+}
+
+describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLERS, (lab) => {
+    let cluster: DefaultCluster;
+    let firmware: Firmware;
+    let logs: ClientLogs;
+
+    async function up(step: string): Promise<void> {
+        await timed(step, () => lab().engine.up(defaultProgram(cluster)));
+        assert.deepEqual((await lab().engine.outputs())["drift"]?.value, [[], []]);
+    }
+
+    async function assertInService(): Promise<void> {
+        await assertCluster(cluster);
+        assert.doesNotMatch(await on(c1, "k0s kubectl get nodes -o yaml"), /unschedulable|example\.com\/evict/);
+        await logs.assertServed();
+    }
+
+    after(async () => {
+        await Promise.all([firmware, logs].map((watcher: Firmware | ClientLogs | undefined) => watcher?.stop()));
+    });
+
+    it("bootstraps three controllers and two workers", async () => {
+        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+        cluster = { controllers: CONTROLLERS, workers: WORKERS, release };
+        await addMachine(w2);
+        await up("the bootstrap");
+        await Clients.start(c1, WORKERS);
+        [firmware, logs] = [new Firmware(ALL), new ClientLogs(WORKERS)];
+    });
+
+    it("runs a command on every node and reboots it in one up, without a failed request", async () => {
+        cluster = { ...cluster, controlPlane: round("a", "always"), pool: round("a", "if-required") };
+        await up("the maintenance");
+        assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3", "w1", "w2"]);
+        assert.deepEqual(await linesOn(ALL), ["a", "a", "a", "a", "a"]);
+        await assertInService();
+    });
+
+    it("resumes a run that was killed during a controller's reboot", async () => {
+        const { engine } = lab();
+        cluster = { ...cluster, controlPlane: round("b", "always") };
+        firmware.rebooted.length = 0;
+        firmware.whileNextIsDown(() => engine.processes().forEach(endNow));
+        await assert.rejects(engine.up(defaultProgram(cluster)), { name: "CommandError" });
+        await engine.cancel();
+        await up("the resumed maintenance");
+        assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3"]);
+        assert.deepEqual(await linesOn(CONTROLLERS), ["a b", "a b", "a b"]);
+        await assertInService();
+    });
+});
