@@ -238,7 +238,7 @@ describe("removing a worker", () => {
         assert.deepEqual(during, []);
     });
 
-    it("takes its turn to drain around cordon and drain, and none where nothing is drained", async () => {
+    it("writes nothing before its turn to drain, and takes no turn if nothing is drained", async () => {
         for (const enabled of [true, false]) {
             const world = workerScene({ inputs: { drain: { ...workerScene().operation.inputs.drain, enabled } } });
             const during: string[] = [];
@@ -252,7 +252,10 @@ describe("removing a worker", () => {
                 },
             };
             await remove({ ...world, operation });
-            assert.deepEqual(during, enabled ? ["cordoning", "draining", "waiting for volumes to detach"] : []);
+            assert.deepEqual(
+                during,
+                enabled ? ["recording the operation", "cordoning", "draining", "waiting for volumes to detach"] : [],
+            );
         }
     });
 });
