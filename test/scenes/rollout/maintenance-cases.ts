@@ -1,9 +1,11 @@
 /** Rolling maintenance (safety.md 34). */
 import assert from "node:assert/strict";
 import type { MaintenanceArgs } from "pulumi-mke";
+import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE } from "../../../provider/lock";
 import { INTERRUPTED_MAINTENANCE, MAINTENANCE_ANNOTATION } from "../../../provider/model/maintenance";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
+import type { KubeObject } from "../../world/sim/model/store";
 import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
 import type { Fleet, FleetProgram, RolloutCase } from "./fleet";
 
@@ -121,8 +123,15 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         title: "keeps its lock while the only controller takes ten minutes to reboot",
         start: { controllers: ["c1"] },
         async play(fleet) {
-            fleet.sim.find("c1").bootSeconds = 600;
+            const { sim } = fleet;
+            sim.find("c1").bootSeconds = 600;
+            let lease: KubeObject | undefined;
+            fleet.once(
+                isReboot,
+                () => (lease = sim.cluster.store.get(RESOURCES.leases, CONTROL_PLANE_LEASE, LOCK_NAMESPACE)),
+            );
             await fleet.converge(everywhere());
+            assert.ok(Number(lease?.spec?.["leaseDurationSeconds"]) > 600, "another stack could have taken the lock");
             assert.deepEqual([rebooted(fleet), runningVersion(fleet.sim.find("c1")) !== undefined], [["c1"], true]);
         },
     },
