@@ -145,7 +145,10 @@ export class Program {
         const entry = this.entries.get(nodeKey(kind, news["owner"]));
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
         // A refresh also calls `diff` without `check`, but never with unknown values.
-        if (entry?.checked === undefined) return void (isReplaced && holdsUnknown(news) && this.cascaded.add(token));
+        if (entry?.checked === undefined) {
+            if (isReplaced && holdsUnknown(news)) this.cascaded.add(token);
+            return;
+        }
         const { host } = news;
         if (typeof host === "string" && !holdsUnknown(host)) {
             const component = this.components.get(entry.component ?? "");

@@ -79,7 +79,7 @@ export async function* withoutArmor(content: AsyncIterable<Buffer>): AsyncGenera
 
 /** `Readable.toWeb` of Node.js 20 counts its buffer in chunks instead of bytes, and so reads gigabytes ahead. */
 function pulled(content: AsyncIterable<Buffer>): globalThis.ReadableStream<Uint8Array> {
-    return ReadableStream.from(content) as globalThis.ReadableStream<Uint8Array>;
+    return ReadableStream.from(content);
 }
 
 /** C2SP age.md, "scrypt recipient stanza". */

@@ -31,7 +31,7 @@ export function refuseMissingFiles(situation: RestoreSituation): Refusal | undef
     const missing = required
         .filter(({ path, exists }) => !exists || (isReset && isDeletedByFencing(target.host, path)))
         .map(({ path }) => path);
-    if (missing.length === 0 || (target.inputs.hooks.beforeAdd ?? []).length > 0) return undefined;
+    if (missing.length === 0 || target.inputs.hooks.beforeAdd.length > 0) return undefined;
     return {
         ...refuse(`k0s.yaml requires files that the backup does not contain: ${missing.join(", ")}`, []),
         advice: `Provide them in \`files\` of ${target.inputs.host}, with the content that they had when the backup was taken.`,

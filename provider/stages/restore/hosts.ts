@@ -144,7 +144,7 @@ export const checkArchivedFiles = stage(
     async (restoration: Restoration, deadline: Deadline) => {
         const missing = await missingFiles(restoration, deadline);
         // The hook may create the users. A numeric owner needs no account.
-        if ((restoration.inputs.hooks.beforeAdd ?? []).length > 0) return;
+        if (restoration.inputs.hooks.beforeAdd.length > 0) return;
         const named = missing.filter(({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)));
         await refuseUnknownOwners(restoration, named, CHECKING, deadline);
     },

@@ -89,8 +89,10 @@ describeEngine("a run that has gone wrong", (start) => {
         scene.sim.addSettled("w1", "worker");
         const shared = sharedInputs(scene);
         const cluster = { controllers: C3.map((name) => scene.sim.find(name).address), connection: shared.connection };
-        const poolAlone = () =>
-            Promise.resolve(void new MkeWorkerPool("worker", { ...shared, cluster, hosts: hostsOf(scene, ["w1"]) }));
+        const poolAlone = () => {
+            new MkeWorkerPool("worker", { ...shared, cluster, hosts: hostsOf(scene, ["w1"]) });
+            return Promise.resolve();
+        };
         assert.match(
             await refusalOf(scene, () => scene.engine.up(poolAlone)),
             /drops every controller.*other Nodes remain: w1/,

@@ -36,7 +36,10 @@ export class ClientLogs {
     }
 
     private async keepCollecting(): Promise<void> {
-        for (; !this.isStopped; await sleep(500)) await this.collect();
+        while (!this.isStopped) {
+            await this.collect();
+            await sleep(500);
+        }
     }
 
     private async collect(): Promise<void> {

@@ -28,15 +28,19 @@ export class Firmware {
     }
 
     private async watch(machine: Machine): Promise<void> {
-        for (; !this.isStopped; await sleep(500)) {
-            if (await isRunning(machine)) continue;
-            this.rebooted.push(machine.name);
-            this.action?.();
-            this.action = undefined;
-            await killMachine(machine);
-            await sleep(POWER_OFF);
-            await bootMachine(machine);
+        while (!this.isStopped) {
+            if (!(await isRunning(machine))) await this.powerCycle(machine);
+            await sleep(500);
         }
+    }
+
+    private async powerCycle(machine: Machine): Promise<void> {
+        this.rebooted.push(machine.name);
+        this.action?.();
+        this.action = undefined;
+        await killMachine(machine);
+        await sleep(POWER_OFF);
+        await bootMachine(machine);
     }
 }
 

@@ -36,7 +36,8 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
 
     function hostsFile({ address }: Machine): string {
         const path = join(folder.path, "hosts.yaml");
-        const controllers = [{ host: address, preflight: { cgroupV2: false } }];
+        const lenient = { preflight: { cgroupV2: false }, installFlags: ["--ignore-pre-flight-checks=true"] };
+        const controllers = [{ host: address, ...lenient }];
         writeFileSync(path, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
         return path;
     }

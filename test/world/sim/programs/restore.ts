@@ -35,7 +35,7 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
     for (const { metadata } of cluster.store.list(RESOURCES.nodes))
         keys.push([`/registry/minions/${metadata.name}`, "node"]);
     const configuration = files.text(encryptionPathIn(config.raw) ?? "") ?? "";
-    const [{ name: key = IDENTITY } = {}] = keysFor(encryptionKeysIn(configuration), "secrets");
+    const key = keysFor(encryptionKeysIn(configuration), "secrets")[0]?.name ?? IDENTITY;
     const stored = key === IDENTITY ? "k8s" : `k8s:enc:${key.replace(":", ":v1:")}:`;
     for (const { metadata } of cluster.store.list(RESOURCES.secrets))
         keys.push([`/registry/secrets/${metadata.namespace}/${metadata.name}`, stored]);
