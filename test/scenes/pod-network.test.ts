@@ -4,7 +4,7 @@ import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
-import { addDaemonSet } from "../world/sim/k0s/system-pods";
+import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { RESOURCES } from "../world/sim/model/store";
 import { checked, created, programOf } from "../world/sim/program-of";
 import { StatusError } from "../world/sim/servers/api-request";
@@ -77,6 +77,16 @@ describe("a worker's pod network", () => {
             /gets no address on Node w1; .*CreatePodSandboxError: .*no IP ranges specified/,
         );
         assert.deepEqual(probes(), []);
+    });
+
+    it("does not trust a system pod's status from before the probe", async () => {
+        addDaemonSet(sim.cluster, "kube-router");
+        sim.cluster.watchers.push((_, { metadata }, change) => {
+            if (!metadata.name.includes("probe") || change !== "deleted") return;
+            sim.find("w1").missingImages.add("kube-router");
+            syncSystemPods(sim.cluster, sim.find("w1"), "w1");
+        });
+        await assert.rejects(join(QUICK), /pod kube-router-w1 is not Ready/);
     });
 
     it('is not probed with waitFor: "registered"', async () => {

@@ -17,24 +17,33 @@ const BALANCER_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
  * the previous kubelet.
  */
 export async function waitForPods(host: NodeHost, node: NodeObject, wait: PodWait): Promise<void> {
+    let found = await untilComponentsReady(host, node, wait);
+    // A new pod may depend on the component that is excused.
+    if (waitsForPods(host) && found.excused.length === 0) {
+        await requireAddress(host, node, wait);
+        // After a reboot, the pods still show Ready until the kubelet has looked at them. It has, once it has started a new pod.
+        found = await untilComponentsReady(host, node, wait);
+    }
+    const { pods, excused } = found;
+    // With `waitFor: "registered"`, pods that are absent or starting are expected.
+    const skipped = host.inputs.waitFor === "registered" ? [] : excused.filter(({ fault }) => fault === undefined);
+    const warnings = new Set([...describeFailing(pods, host.cluster.kube.now()), ...skipped.map(({ what }) => what)]);
+    for (const warning of warnings) warn(host, warning);
+}
+
+function untilComponentsReady(host: NodeHost, node: NodeObject, wait: PodWait): Promise<NodePods> {
     const look = async (): Promise<Look<NodePods>> => {
         const found = await readPods(host, node, wait.deadline);
         return found.awaited.length === 0
             ? { done: found }
             : { seen: found.awaited.map(({ what }) => what).join(", "), topic: "system-pods" };
     };
-    const { pods, excused } = await explainedWait(host, {
+    return explainedWait(host, {
         ...wait,
         look,
         pods: (deadline) => podEvidence(host, node, deadline),
         advice: () => podAdvice(wait, "`kubectl -n kube-system get pods,events`"),
     });
-    // With `waitFor: "registered"`, pods that are absent or starting are expected.
-    const skipped = host.inputs.waitFor === "registered" ? [] : excused.filter(({ fault }) => fault === undefined);
-    const warnings = new Set([...describeFailing(pods, host.cluster.kube.now()), ...skipped.map(({ what }) => what)]);
-    for (const warning of warnings) warn(host, warning);
-    // A new pod may depend on the component that is excused.
-    if (waitsForPods(host) && excused.length === 0) await requireAddress(host, node, wait);
 }
 
 async function requireAddress(host: NodeHost, node: NodeObject, wait: PodWait): Promise<void> {
