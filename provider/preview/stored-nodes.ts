@@ -1,5 +1,4 @@
 /** The stored manifest does not follow `pulumi state delete` or resource options, so a departure is confirmed in the stack's state. */
-import { storedResources } from "../adapters/local/stack-state";
 import { engineAddress } from "../basics/engine";
 import { normalAddress } from "../model/addresses";
 import type { NodeKind } from "../model/inputs";
@@ -18,6 +17,9 @@ const UNCONFIRMED: OutcomeOf = () => "erased";
 /** `witness`: a node that is known to be stored. If the CLI shows a state without it, or none, the worst is assumed. */
 export async function readOutcomes(kind: NodeKind, witness: string): Promise<OutcomeOf> {
     if (engineAddress(process.argv) === undefined) return UNCONFIRMED;
+    // Most previews have no departures, and load no adapter.
+    const { storedResources } =
+        require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
     const all = (await storedResources(partsOf(witness).stack)) ?? [];
     const byUrn = new Map(all.map((one) => [one.urn, one]));
     if (!byUrn.has(urnOf(witness, kind))) return UNCONFIRMED;
