@@ -65,8 +65,9 @@ function isFast(name) {
     return [...loadedBy(fileOf(name))].every((file) => !world.some((start) => file.startsWith(start)));
 }
 
+/** The names of tests may be in the files of cases that this one loads. */
 function hasLong(name) {
-    return readFileSync(fileOf(name), "utf8").includes(LONG);
+    return [...loadedBy(fileOf(name))].some((file) => readFileSync(file, "utf8").includes(LONG));
 }
 
 const options = {
