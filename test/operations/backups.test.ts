@@ -97,6 +97,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
             create(),
             /^CommandError: backing up on 10\.77\.0\.11: k0s backup failed \(exit 1\)\n {2}the disk/,
         );
+        newRun();
         const writes = sim.events.filter(({ kind, what }) => /-write$/.test(kind) && !what.includes("/leases"));
         assert.deepEqual(writes, []);
         assert.deepEqual(sim.find("c2").files.list("/etc/pulumi-mke"), []);
@@ -105,6 +106,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
         newRun();
         c1.failing.set("backup", "the disk is full");
         await assert.rejects(controller.delete(id, outs), { message: /the disk is full/ });
+        newRun();
         assert.equal(sim.members().length, 2);
         assert.equal(sim.find("c2").units.get("k0scontroller")?.active, "active");
         c1.failing.delete("backup");

@@ -4,7 +4,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import type { Bag } from "../../provider/model/bag";
 import type { SimHost } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
-import { worker } from "../world/support/provider";
+import { newRun, worker } from "../world/support/provider";
 
 /** safety.md 15: the directories of the program are those that a reset empties, whatever k0s runs with. */
 describe("a node whose k0s runs with other directories than the program says", function () {
@@ -43,7 +43,9 @@ describe("a node whose k0s runs with other directories than the program says", f
     it("is neither updated nor removed; the value that a refresh found makes an update of it, and it can go", async () => {
         const { id, outs } = await adopted(wrong);
         await assert.rejects(world.update("w1", id, outs, { ...wrong, labels: { a: "b" } }), refused(right));
+        newRun();
         await assert.rejects(worker.delete(id, outs), refused(right));
+        newRun();
         keepsFiles();
         const refreshed = await world.refresh("w1", { id, outs });
         assert.equal(refreshed["status"], "degraded");
@@ -66,6 +68,7 @@ describe("a node whose k0s runs with other directories than the program says", f
         w1.units.remove("k0sworker");
         w1.files.remove("/usr/local/bin/k0s");
         await assert.rejects(worker.delete(id, outs), refused(/kubeletRootDir holds customers\.db/));
+        newRun();
         keepsFiles();
         w1.files.removeTree("/srv/data");
         await worker.delete(id, outs);

@@ -39,6 +39,7 @@ describe("the SSH key that a host showed first", function () {
             assert.match(error.message, /set `connection\.hostKey` of this resource to that key/);
             return true;
         });
+        newRun();
         const removal = World.kindOf("w1").delete(id, drifted);
         await assert.rejects(removal, { message: /different SSH host key than expected, and the node is alive/ });
         assert.deepEqual(

@@ -130,6 +130,7 @@ describe("a node that lives and cannot be asked", function () {
                 assert.match(error.message, /hostKey is .*SHA256:.*, the host presented .*SHA256:/);
                 return true;
             });
+            newRun();
             const kinds = sim.events.slice(start).map(({ kind }) => kind);
             assert.equal(kinds.includes("api-write") || kinds.includes("etcd-write"), false);
             // The way out: the program names the new key, and the removal is one like any other.
@@ -179,6 +180,7 @@ describe("a node that lives and cannot be asked", function () {
                 assert.match(error.message, /is alive[^]*change `triggers`/);
                 return true;
             });
+            newRun();
             const kinds = sim.events.slice(start).map(({ kind }) => kind);
             assert.equal(kinds.includes("etcd-write"), false);
             assert.equal(old.units.installed?.active, "active");

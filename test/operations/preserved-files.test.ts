@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { PRESERVE_DIRECTORY } from "../../provider/model/own-entries";
 import type { SimHost } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
-import { controller, worker } from "../world/support/provider";
+import { controller, newRun, worker } from "../world/support/provider";
 
 const DATA = "/var/lib/k0s";
 const LAST = { onLastController: "reset", backup: { skip: true } };
@@ -45,6 +45,7 @@ describe("files in the directories that a reset empties", function () {
         c1.files.write(PRESERVE_DIRECTORY, "");
         const before = world.snapshot();
         await assert.rejects(controller.delete(id, outs), { name: "RefusedError", topic: "directories" });
+        newRun();
         assert.deepEqual(world.snapshot(), before);
         c1.files.remove(PRESERVE_DIRECTORY);
         await controller.delete(id, outs);
@@ -70,6 +71,7 @@ describe("files in the directories that a reset empties", function () {
         w1.files.write(PRESERVE_DIRECTORY, "");
         const before = world.snapshot();
         await assert.rejects(worker.delete(id, outs), { topic: "directories", message: /customers\.db/ });
+        newRun();
         assert.deepEqual(world.snapshot(), before);
         w1.files.remove(PRESERVE_DIRECTORY);
         await worker.delete(id, outs);

@@ -5,7 +5,7 @@ import { type Bag, bagOf } from "../../provider/model/bag";
 import { writeKubernetesPki } from "../world/sim/k0s/pki-files";
 import { createPki, kubeconfig } from "../world/sim/model/pki";
 import { World } from "../world/support/interruption";
-import { newRun, worker } from "../world/support/provider";
+import { newRun } from "../world/support/provider";
 import { isRestart } from "../world/support/upgrade";
 
 describe("a cluster whose CA was replaced", function () {
@@ -42,7 +42,7 @@ describe("a cluster whose CA was replaced", function () {
             assert.deepEqual([node.outs["caFingerprint"], node.outs["drift"]], [caFingerprint(ca), []]);
         }
         assert.deepEqual(sim.events.slice(since).filter(isRestart), []);
-        await worker.delete(nodes.w1.id, nodes.w1.outs);
+        await World.remove("w1", nodes.w1);
         assert.equal(w1.units.installed, undefined);
     });
 });

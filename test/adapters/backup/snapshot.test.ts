@@ -74,7 +74,7 @@ describe("a snapshot of a real etcd", function () {
     }
 
     before(async function () {
-        skipWithout(this, "etcd");
+        skipWithout(this, "etcd", "etcdctl");
         ports = await freePorts(2);
         await start();
     });

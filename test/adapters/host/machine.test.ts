@@ -176,6 +176,7 @@ describe("the guard of an operation", () => {
             "find-units",
             "resolve",
             "check-reset",
+            "reboot-required",
         ]);
     });
 });

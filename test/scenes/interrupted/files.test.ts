@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
 import type { Bag } from "../../../provider/model/bag";
 import { impatientLocks, linesOf, World } from "../../world/support/interruption";
+import { newRun } from "../../world/support/provider";
 
 const KEY = "/etc/app/key";
 const BUNDLE = "/var/lib/k0s/images/bundle.tar";
@@ -58,6 +59,7 @@ describe("files of the program", function () {
             assert.equal(error.id, undefined);
             return true;
         });
+        newRun();
         assert.deepEqual([onHost(KEY), files.exists("/etc/pulumi-mke")], ["theirs", false]);
         const { id, outs } = await world.create("w1", { files: { [KEY]: { content: "theirs" } } });
         await World.kindOf("w1").delete(id, outs);

@@ -3,7 +3,6 @@ import { afterEach, describe, it } from "mocha";
 import type { Bag } from "../../../provider/model/bag";
 import { RESOURCES } from "../../world/sim";
 import { impatientLocks, killed, Watch, World } from "../../world/support/interruption";
-import { controller } from "../../world/support/provider";
 
 describe("a worker's join that was killed, and whose controller was removed before anybody knew of the worker", function () {
     this.timeout("10m");
@@ -30,7 +29,7 @@ describe("a worker's join that was killed, and whose controller was removed befo
             const watch = new Watch(world.sim, moment);
             await killed(world, () => world.create("w1", through("c2")));
             assert.ok(watch.hasKilled);
-            await controller.delete(c2.id, c2.outs);
+            await World.remove("c2", c2);
             await world.rest();
             // What it was given leads nowhere now. The simulated kubelet does not lose its API with its server.
             world.sim.cluster.store.update(RESOURCES.nodes, "w1", (one) => {

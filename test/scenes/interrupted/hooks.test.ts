@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { Bag } from "../../../provider/model/bag";
 import { impatientLocks, linesOf, World } from "../../world/support/interruption";
+import { newRun } from "../../world/support/provider";
 
 describe("hooks", function () {
     this.timeout("10m");
@@ -49,12 +50,14 @@ describe("hooks", function () {
         await assert.rejects(remove(outs), {
             message: /hooks\.beforeRemove\[0\] failed \(exit 5\)\n.*\nNothing was changed/,
         });
+        newRun();
         assert.equal(world.sim.find("w1").units.installed?.active, "active");
 
         world.sim.cutOff(true);
         const later = await world.update("w1", id, outs, { hooks: { afterRemove: ["exit 6"] } });
         world.sim.cutOff(false);
         await assert.rejects(remove(later), { message: /hooks\.afterRemove\[0\] failed \(exit 6\)/ });
+        newRun();
         assert.ok(has("/etc/pulumi-mke/node.json"), "by it the next run finds its way");
         const last = await world.update("w1", id, later, { hooks: { afterRemove: ["touch /opt/after"] } });
         await remove(last);

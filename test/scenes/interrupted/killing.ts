@@ -44,7 +44,7 @@ export function removing(node: string, settled: readonly string[]): Operation {
         settled,
         node,
         prepare: async (world) => world.create(node, ON_HOST),
-        run: (_world, { id, outs }) => World.kindOf(node).delete(id, outs),
+        run: (_world, state) => World.remove(node, state),
     };
 }
 

@@ -5,7 +5,7 @@ import { RESOURCES, type SimHost } from "../../world/sim";
 import { settle } from "../../world/sim/scene";
 import { impatientLocks, World } from "../../world/support/interruption";
 import { LOOKING } from "../../world/support/looking";
-import { controller, worker } from "../../world/support/provider";
+import { controller, newRun, worker } from "../../world/support/provider";
 
 const DATA = "/var/lib/k0s/kubelet/pods/0815/volumes/data";
 
@@ -78,6 +78,7 @@ describe("an address that leads to another machine while an operation runs", fun
             whileDraining("w1", "w7", () => worker.delete(made.id, made.outs)),
             OtherMachineError,
         );
+        newRun();
         sim.find("w1").powerOff();
         await worker.delete(made.id, made.outs);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1"), undefined);

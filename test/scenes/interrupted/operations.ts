@@ -13,7 +13,7 @@ export const ON_MACHINES_THAT_LIVE: readonly Operation[] = [
         settled: [],
         node: "c1",
         prepare: async (world) => world.create("c1", { onLastController: "reset" }),
-        run: (_world, { id, outs }) => World.kindOf("c1").delete(id, outs),
+        run: (_world, state) => World.remove("c1", state),
         except: /quorum|ghost|no member|not a pulumi-mke program/,
     },
 ];
@@ -30,7 +30,7 @@ export const ON_LOST_MACHINES: readonly Operation[] = [
             // In vain from now on; for a login on a busy machine it would be short.
             return { id, outs: { ...outs, timeouts: { ...(outs["timeouts"] as object), connect: 5 } } };
         },
-        run: (_world, { id, outs }) => World.kindOf("c3").delete(id, outs),
+        run: (_world, state) => World.remove("c3", state),
         except: /no member|not a pulumi-mke program/,
     },
     rebuilding("c3", ["c2", "c3"]),

@@ -53,7 +53,7 @@ describe("while somebody else works on a cluster", function () {
         },
         "a removal": async (name) => {
             const { id, outs } = await world.create(name, quick(name));
-            return () => World.kindOf(name).delete(id, outs);
+            return () => World.remove(name, { id, outs });
         },
     };
 

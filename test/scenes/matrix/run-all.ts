@@ -2,7 +2,6 @@ import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { type CellResult, runCells } from "./cell";
 import type { DocumentCell } from "./document";
 import type { LogLines } from "./log-lines";
-import { newRun } from "../../world/support/provider";
 
 /** How many simulations live at a time: most of a cell's time is waiting. */
 const AT_A_TIME = 8;
@@ -25,10 +24,7 @@ export function startMatrix(log: LogLines, cells: readonly DocumentCell[]): Matr
             for (const result of await runGroup(group, log)) settlers.get(result.cell)?.(result);
         }
     };
-    const done = Promise.all(Array.from({ length: AT_A_TIME }, work)).then(() => {
-        closeAll();
-        newRun();
-    });
+    const done = Promise.all(Array.from({ length: AT_A_TIME }, work)).then(() => closeAll());
     return { resultOf: (cell) => results.get(cell) as Promise<CellResult>, done };
 }
 

@@ -1,10 +1,11 @@
 import type { NodeProvider } from "../../../provider";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { Bag } from "../../../provider/model/bag";
+import { nodeProvider } from "../../../provider/node-provider";
+import { Run } from "../../../provider/run/run";
 import { RESOURCES, type Simulation, startSimulation, type SimHost } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import { created } from "../../world/sim/program-of";
-import { controller, worker } from "../../world/support/provider";
 
 /** Seconds for waits that end without their state, and for looking again at states that may pass. */
 const IMPATIENCE = 1.5;
@@ -67,8 +68,9 @@ export class World {
         return this.sim.cluster.store.get(RESOURCES.nodes, this.name) !== undefined;
     }
 
-    get provider(): NodeProvider {
-        return this.kind === "worker" ? worker : controller;
+    /** Each operation is a run of its own: after a failure, the same run would erase nothing. */
+    private get provider(): NodeProvider {
+        return nodeProvider(this.kind, new Run());
     }
 
     machine(name: string, last: number): SimHost {

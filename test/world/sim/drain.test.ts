@@ -68,6 +68,7 @@ describe("drains of a simulated cluster", () => {
             }
             return true;
         });
+        newRun();
         assert.equal(node("w1")?.spec?.["unschedulable"], undefined);
         assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
         for (const name of ["db", "hooked", "queue"]) sim.cluster.store.delete(RESOURCES.pods, name, "shop");

@@ -119,6 +119,7 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
             await assert.rejects(controller.delete(c1.id, c1.outs), {
                 message: /worker w1 reaches the API through fd00::11/,
             });
+            newRun();
 
             await worker.delete(w1.id, w1.outs);
             await controller.delete(c3.id, c3.outs);

@@ -116,6 +116,7 @@ describe("what a simulated cluster holds beside k0s", () => {
         const kept = await interruptedJoin();
         assert.equal(c2.files.text(ENCRYPTION), SECRET);
         c2.failing.clear();
+        newRun();
         const { outs } = await controller.update(kept.id, kept.properties, await checked(controller, inputs(c2)));
         assert.equal(outs["status"], "ready");
         assert.equal(c2.files.owner(ENCRYPTION).user, "kube-apiserver");

@@ -4,7 +4,7 @@ import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import { treeOf } from "../../../provider/adapters/tree";
 import { RefusedError } from "../../../provider/basics/errors";
 import { type Created, readShapes, ShapeScene } from "./shape";
-import { controller } from "../support/provider";
+import { controller, newRun } from "../support/provider";
 
 /** What is to come of a shape besides the usual: adopted, a controller and a worker join, the controller leaves. */
 interface Expected {
@@ -148,12 +148,14 @@ async function refuses(scene: ShapeScene, name: "c1" | "c2" | "w1", words: RegEx
     });
     if (name !== "c1") assert.deepEqual(scene.changesOn(name), []);
     assert.equal(scene.sim.members().length, 1);
+    newRun();
 }
 
 async function end(scene: ShapeScene, { c1, c2 }: Record<"c1" | "c2", Created>, { leaving }: Expected): Promise<void> {
     if (leaving !== undefined) {
         await assert.rejects(controller.delete(c1.id, c1.outs), { message: leaving });
         assert.equal(scene.sim.members().length, 2);
+        newRun();
     }
     await controller.delete(c2.id, c2.outs);
     assert.deepEqual(scene.sim.memberNames(), ["c1"]);

@@ -36,13 +36,16 @@ describe("a worker that knows the API by a name", () => {
         await assert.rejects(controller.delete(id, outs), {
             message: /worker w1 reaches the API through api\.lab\.test, and /,
         });
+        newRun();
         leads("10.77.0.12");
         await assert.rejects(controller.delete(id, outs), {
             message: /through api\.lab\.test, which resolves to 10\.77\.0\.12/,
         });
+        newRun();
         // A stale DNS record, at which no API server listens.
         leads("10.77.0.12", "10.77.0.31");
         await assert.rejects(controller.delete(id, outs), { message: /which resolves to 10\.77\.0\.12/ });
+        newRun();
         assert.equal(sim.members().length, 2);
         leads("10.77.0.11", "10.77.0.12");
         await controller.delete(id, outs);

@@ -152,7 +152,7 @@ describe("two processes on one cluster", function () {
             /pulumi-mke-node-w1 is held by organization\/project\/mine\/w1\/.*it is stale.*\n.*`lock\.adoptStale: true`/,
         );
         sim.cluster.store.delete(RESOURCES.pods, "db", "default");
-        await two.delete("worker", id, properties);
+        await (await processes.another()).delete("worker", id, properties);
         assert.equal(sim.find("w1").units.installed, undefined);
     });
 

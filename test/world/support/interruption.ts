@@ -4,6 +4,8 @@ import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { DEFAULT_TIMING } from "../../../provider/lock/timing";
 import type { Bag } from "../../../provider/model/bag";
 import type { HostMarker } from "../../../provider/model/host";
+import { nodeProvider } from "../../../provider/node-provider";
+import { Run } from "../../../provider/run/run";
 import { RESOURCES, type SimEvent, type SimHost, type Simulation, startSimulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
@@ -42,6 +44,11 @@ export class World {
 
     static kindOf(name: string): NodeProvider {
         return name.startsWith("w") ? worker : controller;
+    }
+
+    /** Deletes a node in a run of its own, because a run in which an operation has failed erases nothing. */
+    static remove(name: string, { id, outs }: { id: string; outs: Bag }): Promise<void> {
+        return nodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
     }
 
     inputs(name: string, more: Bag = {}): Bag {

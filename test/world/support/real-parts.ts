@@ -42,6 +42,7 @@ const PARTS = {
     fish: [inLabOrPath("fish"), "apt-get install fish"],
     tcsh: [inLabOrPath("tcsh"), "apt-get install tcsh"],
     etcd: [inLabOrPath("etcd"), "test/world/lab/components.sh, and its folder in LAB_BIN"],
+    etcdctl: [inLabOrPath("etcdctl"), "test/world/lab/components.sh, and its folder in LAB_BIN"],
     "kube-apiserver": [inLabOrPath("kube-apiserver"), "test/world/lab/components.sh, and its folder in LAB_BIN"],
     pulumi: [() => findPulumi() !== undefined, "https://www.pulumi.com/docs/install"],
     "pulumi-language-nodejs": [hasLanguageHost, "https://www.pulumi.com/docs/install"],
