@@ -10,6 +10,7 @@
  * What repeats with more cases what another test shows with a few is long. The last two together run everything, each test
  * once; `npx mocha FILE` runs all of that file.
  */
+const { spawnSync } = require("node:child_process");
 const { existsSync, readdirSync, readFileSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { dirname, join, resolve, sep } = require("node:path");
@@ -28,6 +29,14 @@ const WORLD = [
 
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "world/sim/shapes", "scenes/", "world/sim/"];
+
+/** Tests of docs/safety.md's promises. A slow machine skips the long tests that come last, so these run first. */
+const SAFETY = [
+    /^scenes\/(interrupted|bootstrap|restore|rollout)\//,
+    /^scenes\/e2e\/(gone-wrong|declared-cluster|listed-hosts|dead-machines|failed-|killed|removal|restore|upgrade)/,
+    /^operations\/(last-controller|after-end)/,
+    /^adapters\/host\/reset/,
+];
 
 const root = dirname(__dirname);
 const tests = join(root, "dist", "test");
@@ -70,6 +79,15 @@ function hasLong(name) {
     return [...loadedBy(fileOf(name))].some((file) => readFileSync(file, "utf8").includes(LONG));
 }
 
+/** The commit selects where the other files start, so that a slow machine does not always skip the same ones. */
+function safetyFirst(names) {
+    const safety = names.filter((name) => SAFETY.some((pattern) => pattern.test(name)));
+    const others = names.filter((name) => !safety.includes(name));
+    const commit = spawnSync("git", ["rev-parse", "--short=8", "HEAD"], { cwd: root, encoding: "utf8" }).stdout;
+    const start = (Number.parseInt(commit, 16) || 0) % others.length;
+    return [...safety, ...others.slice(start), ...others.slice(0, start)];
+}
+
 const options = {
     require: ["./dist/test/world/support/root-hooks.js"],
     reporter: "build/mocha-reporter.cjs",
@@ -88,7 +106,7 @@ function runOf(set) {
     const names = allTests().filter({ fast: isFast, usual: () => true, long: hasLong }[set]);
     return {
         ...options,
-        spec: names.map((name) => `dist/test/${name}`),
+        spec: (set === "long" ? safetyFirst(names) : names).map((name) => `dist/test/${name}`),
         ...(isPicked ? {} : { grep: LONG, invert: set !== "long" }),
         parallel: true,
         // Two workers for each core, because they often wait for pauses of the provider and for simulated time; but no more

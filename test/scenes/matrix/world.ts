@@ -69,7 +69,7 @@ export class World {
     }
 
     /** Each operation is a run of its own: after a failure, the same run would erase nothing. */
-    private get provider(): NodeProvider {
+    get provider(): NodeProvider {
         return nodeProvider(this.kind, new Run());
     }
 
