@@ -19,6 +19,7 @@ import {
     WORKER_FLAGS,
 } from "../lab/machines";
 import type { Engine } from "../support/engine";
+import { stageTable } from "./stages";
 
 const WAIT_SECONDS = 300;
 
@@ -29,7 +30,11 @@ export interface Installer {
 }
 
 export function withPulumi(layout: Layout, engine: Engine): Installer {
-    const up = (k0s: K0sBinary): Promise<unknown> => engine.up(clusterProgram(layout, k0s));
+    const up = async (k0s: K0sBinary): Promise<void> => {
+        const before = engine.output.length;
+        await engine.up(clusterProgram(layout, k0s));
+        console.log(`Seconds in each stage, to ${k0s.version}:\n${stageTable(engine.output.slice(before).join(""))}\n`);
+    };
     return { name: "pulumi up", bootstrap: up, upgrade: up };
 }
 

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { startBalancer } from "../lab/balancer";
 import { binaryIn, type K0sBinary, type Layout } from "../lab/from-blank";
 import { bootMachine, c1, c2, c3, destroyLab, GATEWAY, machineAt, makeImage, placeImage, w1 } from "../lab/machines";
@@ -31,6 +32,8 @@ export async function bootstrapAndUpgrade(runs: number): Promise<Figure[]> {
         );
         return [];
     }
+    // The table of stages needs every stage's line.
+    process.env[LOG_VARIABLE] = "debug";
     const k0sctl = process.env["K0SCTL_BINARY"];
     // The script cannot set up node-local load balancing, which provides the system pods.
     const layout = { ...MACHINES, nodeLocal: k0sctl !== undefined };

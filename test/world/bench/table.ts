@@ -43,16 +43,24 @@ export async function secondsOf(action: () => Promise<unknown>): Promise<number>
     return (performance.now() - began) / 1000;
 }
 
-const HEAD = { what: "Figure", measured: "Measured", reference: "Baseline", goal: "Goal", verdict: "" };
+const HEAD = ["Figure", "Measured", "Baseline", "Goal", ""];
 
 /** In Markdown, as docs/performance.md has it. */
 export function tableOf(figures: readonly Figure[]): string {
-    const rows = [HEAD, ...figures.map((figure) => ({ ...figure, verdict: figure.met ? "" : "MISSED" }))];
-    const columns = Object.keys(HEAD) as (keyof typeof HEAD)[];
-    const widths = columns.map((column) => Math.max(3, ...rows.map((row) => row[column].length)));
+    const rows = figures.map(({ what, measured, reference, goal, met }) => [
+        what,
+        measured,
+        reference,
+        goal,
+        met ? "" : "MISSED",
+    ]);
+    return markdownTable([HEAD, ...rows]);
+}
+
+/** The first row is the header. */
+export function markdownTable(rows: readonly (readonly string[])[]): string {
+    const widths = (rows[0] ?? []).map((_, column) => Math.max(3, ...rows.map((row) => row[column]?.length ?? 0)));
     const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-    const [head = "", ...body] = rows.map((row) =>
-        line(columns.map((column, index) => row[column].padEnd(widths[index] ?? 0))),
-    );
+    const [head = "", ...body] = rows.map((row) => line(row.map((cell, column) => cell.padEnd(widths[column] ?? 0))));
     return [head, line(widths.map((width) => "-".repeat(width))), ...body].join("\n");
 }
