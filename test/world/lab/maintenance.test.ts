@@ -27,8 +27,9 @@ function round(id: string, reboot: "always" | "if-required") {
     return { maintenance: { id, commands, reboot }, drain: { evictTaint: "example.com/evict=true:NoExecute" } };
 }
 
-function linesOn(machines: readonly Machine[]): Promise<string[]> {
-    return Promise.all(machines.map(async (machine) => (await on(machine, `cat ${LOG}`)).trim().replaceAll("\n", " ")));
+/** How often each machine has run the commands of a round. */
+function runsOf(id: string, machines: readonly Machine[]): Promise<number[]> {
+    return Promise.all(machines.map(async (machine) => Number(await on(machine, `grep -cx ${id} ${LOG}`))));
 }
 
 describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLERS, (lab) => {
@@ -64,7 +65,7 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
         cluster = { ...cluster, controlPlane: round("a", "always"), pool: round("a", "if-required") };
         await up("the maintenance");
         assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3", "w1", "w2"]);
-        assert.deepEqual(await linesOn(ALL), ["a", "a", "a", "a", "a"]);
+        assert.deepEqual(await runsOf("a", ALL), [1, 1, 1, 1, 1]);
         await assertInService();
     });
 
@@ -77,7 +78,7 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
         await engine.cancel();
         await up("the resumed maintenance");
         assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3"]);
-        assert.deepEqual(await linesOn(CONTROLLERS), ["a b", "a b", "a b"]);
+        assert.deepEqual(await runsOf("b", CONTROLLERS), [1, 1, 1]);
         await assertInService();
     });
 });

@@ -25,7 +25,8 @@ describe(".ci/run", () => {
         for (const name of ["bin", ".ci", "test/world/lab"]) mkdirSync(join(folder, name), { recursive: true });
         copyFileSync(join(root, ".ci", "run"), join(folder, ".ci", "run"));
         writeFileSync(join(folder, "test/world/lab/components.sh"), "");
-        for (const name of [...LOOKED_FOR, "node"]) program(name, "exit 0");
+        for (const name of LOOKED_FOR) program(name, "exit 0");
+        program("node", 'case "$*" in *soak/run.js*) exec npm run -s soak ;; esac');
         program("npx", "echo '1 passed, 0 failed'");
     });
     afterEach(() => rmSync(folder, { recursive: true }));
