@@ -138,7 +138,8 @@ function refuseAfterFailure(failures: readonly Failure[], surroundings: Surround
 /** Nothing says which new node succeeds which old one, so all of its kind must have joined, and its own successor in any cluster. */
 function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: Surroundings): Refusal | undefined {
     const own = successor?.progress === "pending" ? [successor] : [];
-    const missing = [...new Set([...own, ...notJoined(kindOf(node.role), surroundings)])];
+    const others = notJoined(kindOf(node.role), surroundings, successor?.progress === "joined");
+    const missing = [...new Set([...own, ...others])];
     if (missing.length === 0) return undefined;
     const names = shortList(missing.map(nameOf));
     const isUnchecked = missing.some(({ progress }) => progress === "declared");

@@ -38,8 +38,11 @@ export function belongingTo({ cluster, clusterId, controllers, declared }: Surro
     };
 }
 
-/** The engine does not check a node that is untargeted or skipped, so the cluster's own records must show it. */
-export function notJoined(kind: NodeKind, surroundings: Surroundings): DeclaredNode[] {
+/**
+ * The engine does not check a node that is untargeted or skipped, so the cluster's own records must show it. `hasSuccessor`: the node
+ * that leaves has its own successor, so another resource that still runs on its previous host is not missing.
+ */
+export function notJoined(kind: NodeKind, surroundings: Surroundings, hasSuccessor = false): DeclaredNode[] {
     const { cluster, declared } = surroundings;
     const open = declared
         .filter((one) => one.kind === kind && one.progress !== "joined")
@@ -47,7 +50,7 @@ export function notJoined(kind: NodeKind, surroundings: Surroundings): DeclaredN
     const roster = new Roster(open.filter(({ progress }) => progress === "declared"));
     const shown = recordsOf(kind, cluster).flatMap((node) => {
         const { fate, resource, listedBy } = roster.place(kind, node);
-        return fate === "replaced" || resource === undefined ? listedBy : [resource, ...listedBy];
+        return (fate === "replaced" && !hasSuccessor) || resource === undefined ? listedBy : [resource, ...listedBy];
     });
     const joined = new Set(shown);
     return open.filter((one) => !joined.has(one));
