@@ -30,6 +30,26 @@ describe("the end of a cluster, on a simulated one", function () {
         });
     }
 
+    for (const [listing, names] of [
+        ["blank controllers", ["c2", "c3"]],
+        ["only itself", ["c1"]],
+    ] as const) {
+        it(`can be repeated after its last change, if the controller lists ${listing}`, async () => {
+            world = await World.start([]);
+            const controllers = names.map((name) => ({
+                host: world.sim.find(name).address,
+                connection: world.sim.connectionArgs(name),
+            }));
+            const { id, outs } = await world.create("c1", { ...PROGRAM, cluster: { controllers } });
+            await World.remove("c1", { id, outs });
+            await World.remove("c1", { id, outs });
+            for (const other of [{ onLastController: "fail" }, { machineId: "another" }])
+                await assert.rejects(World.remove("c1", { id, outs: { ...outs, ...other } }), {
+                    message: /finding a helper/,
+                });
+        });
+    }
+
     it("resets no machine on which somebody made another cluster since", async () => {
         world = await World.start([]);
         const { sim } = world;

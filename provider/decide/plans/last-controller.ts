@@ -3,6 +3,7 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { refuseUnconfirmedKubeletRoot, refuseOtherDirectories } from "../host/directories";
 import { type ClusterPins, isOtherMachine, isOurs, markerOf, whichCluster } from "../state/identity";
+import { isUnclaimed } from "./dependents";
 import { type KnownController, planLoneStart } from "./lone-controller";
 import { checkClaim } from "./plan-claim";
 import type { LeaveAlone, RemovalSituation } from "./plan-types";
@@ -58,6 +59,11 @@ export function isAfterEnd(host: HostFacts, known: KnownController): boolean {
     if (isOtherMachine(host, defined({ machineId }))) return false;
     if (isHealthy(host) || host.units.controller?.active === "active" || host.runLockHeld) return false;
     return planLoneStart(host, known).kind !== "start";
+}
+
+/** The controller's own machine, with nothing of k0s or of ours left on it. */
+export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "machineId">): boolean {
+    return machineId === host.machineId && isUnclaimed(host);
 }
 
 /**

@@ -2,7 +2,7 @@
 import type { HostView } from "../../adapters/host";
 import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellWord } from "../../basics/shell";
-import { isAfterEnd, planAfterEnd } from "../../decide/plans/last-controller";
+import { isAfterEnd, isErased, planAfterEnd } from "../../decide/plans/last-controller";
 import { isRefusal, refusedBy } from "../../decide/plans/refusal";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
@@ -26,6 +26,16 @@ export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
     if (host === undefined) return isRecorded && withoutMachine(inputs);
     if (!isRecorded && !isAfterEnd(host, state)) return false;
     await resetOwn(node, target, host);
+    return true;
+}
+
+/** For a delete that found no cluster on any controller: a killed run may have removed this one up to its marker, which held the record. */
+export async function wasErasedAtEnd(node: StoredNode): Promise<boolean> {
+    const { inputs, state } = node;
+    if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
+    const host = await probe(openTarget(node), node);
+    if (host === undefined || !isErased(host, state)) return false;
+    logOf(inputs).line("its host is already reset, and no controller of its cluster is left", "quiet");
     return true;
 }
 

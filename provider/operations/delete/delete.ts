@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
+import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
 import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
@@ -29,7 +30,7 @@ import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
-import { removedAfterEnd, resetAlone, withStateDeleteAdvice } from "./after-end";
+import { removedAfterEnd, resetAlone, wasErasedAtEnd, withStateDeleteAdvice } from "./after-end";
 import { beforeSuccessor } from "./delete-first";
 import { deleteInRun } from "./delete-in-run";
 
@@ -70,6 +71,7 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
     try {
         await reconcile(node, deleteTask(node));
     } catch (error) {
+        if (error instanceof ClusterNotFoundError && (await wasErasedAtEnd(node))) return;
         const hasPlanned = node.blockedBy !== undefined;
         const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
         throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
