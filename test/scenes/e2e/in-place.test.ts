@@ -73,9 +73,11 @@ describeEngine("a role or a data directory that changed", (start) => {
         await engine.up(different(scene, {}, {}));
         const moved = { dataDir: "/srv/k0s" };
         const changed = different(scene, moved, moved);
-        // The controller's create fails after its first change, the worker's before it.
+        // The worker's create fails before its first change, the controller's after it. Each needs a run in which nothing has failed yet.
+        const failingHook = { ...moved, hooks: { beforeAdd: ["exit 3"] } };
+        await assert.rejects(engine.up(different(scene, {}, failingHook)), /exit 3/);
         sim.find("c2").failing.set("install-service", "no space left on device");
-        const impossible = different(scene, moved, { ...moved, hooks: { beforeAdd: ["exit 3"] } });
+        const impossible = different(scene, moved, failingHook);
         // One step at a time: a create that fails while a delete awaits its turn stops that delete, and the engine then never exits.
         await assert.rejects(engine.up(impossible, { continueOnError: true, parallel: 1 }), /no space left on device/);
         assert.deepEqual(scene.sim.memberNames(), ["c1"]);

@@ -15,6 +15,7 @@ import { TIME_LIMIT } from "./scene";
 /** What the programs ask of `pulumi config`, besides the key. */
 const CONFIG = [
     "ami",
+    "backupPassphrase",
     "clusterId",
     "controller",
     "keyName",
@@ -62,6 +63,7 @@ describe("what README and the guides print, previewed by the engine", function (
             const values = CONFIG.map((name) => [`mke:${name}`, `value-of-${name}`] as const);
             await shared.configure({
                 ...Object.fromEntries(values),
+                "mke:caSha256": "0".repeat(64),
                 "mke:controller": "10.0.1.10",
                 "mke:clusterId": "0b4a6a4c-5a0e-4d0c-9a3b-0f0e4f3b2a10",
                 "mke:privateKey": newSshKey(),
