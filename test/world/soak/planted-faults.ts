@@ -262,7 +262,8 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "a delete resets a host that the program lists",
-        edits: [does(RUN_GUARDS, "refuseListedHost", "return undefined;")],
+        // The renamed resources fail to join, which alone would also stop the delete.
+        edits: ["refuseListedHost", "refuseErasing"].map((guard) => does(RUN_GUARDS, guard, "return undefined;")),
         in: { ...WITH_WORKERS, slips: /pool: renamed/ },
     },
     {
