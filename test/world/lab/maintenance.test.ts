@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, it } from "mocha";
+import { afterEach, it } from "mocha";
 import { endNow } from "../support/engine-processes";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
@@ -36,6 +36,7 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
     let cluster: DefaultCluster;
     let firmware: Firmware;
     let logs: ClientLogs;
+    const watchers: (Firmware | ClientLogs)[] = [];
 
     async function up(step: string): Promise<void> {
         await timed(step, () => lab().engine.up(defaultProgram(cluster)));
@@ -48,8 +49,11 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
         await logs.assertServed();
     }
 
-    after(async () => {
-        await Promise.all([firmware, logs].map((watcher: Firmware | ClientLogs | undefined) => watcher?.stop()));
+    // An `after` hook would follow the lab's own, which deletes the machines that are being watched.
+    afterEach(async function () {
+        const { state, parent } = this.currentTest ?? {};
+        if (state !== "failed" && this.currentTest !== parent?.tests.at(-1)) return;
+        for (const watcher of watchers) await watcher.stop();
     });
 
     it("bootstraps three controllers and two workers", async () => {
@@ -59,6 +63,7 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
         await up("the bootstrap");
         await Clients.start(c1, WORKERS);
         [firmware, logs] = [new Firmware(ALL), new ClientLogs(WORKERS)];
+        watchers.push(firmware, logs);
     });
 
     it("runs a command on every node and reboots it in one up, without a failed request", async () => {
