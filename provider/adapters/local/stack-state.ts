@@ -20,13 +20,11 @@ export async function storedResources(stack: string): Promise<StoredResource[] |
         const { stdout } = await promisify(execFile)("pulumi", args, { env, timeout: TIMEOUT, maxBuffer: MOST_BYTES });
         const { resources } = bagOf(bagOf(JSON.parse(stdout))["deployment"]);
         if (!Array.isArray(resources)) return undefined;
-        return resources
-            .map(bagOf)
-            .map((one) => ({
-                urn: String(one["urn"]),
-                host: bagOf(one["outputs"])["host"],
-                retainOnDelete: one["retainOnDelete"] === true,
-            }));
+        return resources.map(bagOf).map((one) => ({
+            urn: String(one["urn"]),
+            host: bagOf(one["outputs"])["host"],
+            retainOnDelete: one["retainOnDelete"] === true,
+        }));
     } catch {
         return undefined;
     }
