@@ -15,8 +15,21 @@ describe("the sets of tests", () => {
         const [usual, long] = [runOf(".mocharc.cjs"), runOf("build/long.mocharc.cjs")];
         assert.deepEqual([usual.invert, long.invert, usual.grep], [true, false, long.grep]);
         const withLong = usual.spec.filter((file) => readFileSync(join(root, file), "utf8").includes(usual.grep));
-        assert.deepEqual(long.spec, withLong);
-        assert.ok(long.spec.includes("dist/test/scenes/interrupted/killed.test.js"));
+        // These two get the names of their long tests from files that they load.
+        const indirect = ["dist/test/scenes/bootstrap/bootstrap.test.js", "dist/test/adapters/host/probe.test.js"];
+        assert.deepEqual(
+            [...withLong, ...indirect].filter((file) => !long.spec.includes(file)),
+            [],
+        );
+        assert.equal(new Set(long.spec).size, long.spec.length);
+    });
+
+    it("start the long tests with those of the safety rules", () => {
+        const { spec } = runOf("build/long.mocharc.cjs");
+        const [restore, cli] = ["scenes/e2e/restore", "cli/convert"];
+        const at = (name: string): number => spec.indexOf(`dist/test/${name}.test.js`);
+        assert.match(spec[0] ?? "", /scenes\/interrupted\/killed/);
+        assert.ok(at(restore) > 0 && at(restore) < at(cli));
     });
 
     it("hold no file that belongs to a command of its own, and each of the others once", () => {
