@@ -21,10 +21,16 @@ const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
 const ALL = [...CONTROLLERS, ...WORKERS];
 const LOG = "/etc/maintenance.log";
 
+/** The recipe of docs/guides/maintenance.md: kube-router is Ready before its BGP sessions are back. */
+const ROUTES = `until [ "$(awk '$2 != "00000000" && $3 != "00000000" && NR > 1' /proc/net/route | wc -l)" -ge ${ALL.length - 1} ]; do sleep 1; done`;
+
 /** The taint stops a node's own client before the node goes down. */
 function round(id: string, reboot: "always" | "if-required") {
     const commands = [`echo ${id} >> ${LOG}`, "touch /run/reboot-required"];
-    return { maintenance: { id, commands, reboot }, drain: { evictTaint: "example.com/evict=true:NoExecute" } };
+    return {
+        maintenance: { id, commands, reboot, verify: [ROUTES] },
+        drain: { evictTaint: "example.com/evict=true:NoExecute" },
+    };
 }
 
 /** How often each machine has run the commands of a round. */
