@@ -45,6 +45,8 @@ export interface SystemPod {
     readonly containersReady: boolean;
     /** When a container last started again after a crash, in milliseconds since 1970. */
     readonly restartedAt: number | undefined;
+    /** The longest that a container ran before its last crash, in milliseconds. */
+    readonly crashedAfter?: number;
     readonly fault: PodFault | undefined;
     readonly address?: string;
     /** The kubelet will not start it again. */

@@ -4,6 +4,7 @@ import type { ClusterFacts } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
 import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { KubeletStart } from "../model/kubelet-start";
 import type { MaintenanceRecord } from "../model/maintenance";
 import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
@@ -68,6 +69,7 @@ export interface Progress {
     memberId?: bigint;
     /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */
     failingBefore?: readonly string[];
+    kubeletStart?: KubeletStart;
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }

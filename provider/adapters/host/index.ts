@@ -1,6 +1,7 @@
 import type { Duplex, Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import type { HostFacts, HostMarker } from "../../model/host";
+import type { Listener } from "../../model/kubelet-start";
 import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/proxy";
 import type { BackupManifest } from "../../model/restore";
@@ -51,6 +52,8 @@ export interface HostView {
     connect(host: string, port: number, deadline: Deadline): Promise<Duplex>;
     /** Can the host reach that port? A refusal counts as reachable: the packet arrived and came back (safety.md 16). */
     reach(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked">;
+    /** The TCP sockets that listen on the host, on any address. */
+    listeners(deadline: Deadline): Promise<readonly Listener[]>;
     /** Addresses of these names as this host sees them; names that it cannot resolve are left out. */
     resolve(names: readonly string[], deadline: Deadline): Promise<ReadonlyMap<string, readonly string[]>>;
 }

@@ -5,6 +5,7 @@ import { CommandError, ConnectionError, InputError, messageOf } from "../../basi
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
+import type { Listener } from "../../model/kubelet-start";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { isPlainPath } from "./command-line";
 import { FileReader } from "./file-reader";
@@ -129,6 +130,16 @@ export abstract class SshView implements HostView {
         } catch (error) {
             return reachability(error);
         }
+    }
+
+    async listeners(deadline: Deadline): Promise<readonly Listener[]> {
+        const stage = "listing the listening sockets";
+        const answer = await this.run("list-listeners", { TABLES: "/proc/net" }, stage, "failed", deadline);
+        return linesOf(answer).map((line) => {
+            const [, port, inode] = /^([0-9A-F]{4}) (\d+)$/.exec(line) ?? [];
+            if (port === undefined || inode === undefined) throw this.unexpected(stage, "unexpected output");
+            return { port: Number.parseInt(port, 16), inode };
+        });
     }
 
     async resolve(names: readonly string[], deadline: Deadline): Promise<ReadonlyMap<string, readonly string[]>> {

@@ -82,6 +82,7 @@ export interface KubeSystem {
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
     /** Creates a pod of the component `PROBE` on a Node. A pod of that name may exist already. */
     createProbe(name: string, nodeName: string, image: string): Promise<void>;
+    annotatePod(name: string, annotations: Annotations): Promise<void>;
     /** A missing pod is fine. Without `gracePeriodSeconds`, the pod's own applies. */
     deletePod(name: string, gracePeriodSeconds?: number): Promise<void>;
     daemonSets(): Promise<readonly DaemonSet[]>;

@@ -3,7 +3,7 @@ import { BALANCER, type DaemonSet, type PodFault, PROBE, type SystemPod } from "
 import { requirementsOf } from "./budgets";
 import { type Calls, unless } from "./calls";
 import { Fields } from "./fields";
-import type { KubeSystem } from "./index";
+import type { Annotations, KubeSystem } from "./index";
 import { conditionOf, parsePod, parseToleration } from "./parse";
 import { COMPONENT_LABEL, probePod } from "./probe-pod";
 
@@ -39,6 +39,11 @@ export class SystemClient implements KubeSystem {
         );
     }
 
+    async annotatePod(name: string, annotations: Annotations): Promise<void> {
+        const request = { namespace: NAMESPACE, name, body: { metadata: { annotations } } };
+        await this.calls.ask(({ core, mergePatch }) => core.patchNamespacedPod(request, mergePatch));
+    }
+
     async deletePod(name: string, gracePeriodSeconds?: number): Promise<void> {
         const request = { namespace: NAMESPACE, name, ...defined({ gracePeriodSeconds }) };
         await this.calls.remove(({ core }) => core.deleteNamespacedPod(request));
@@ -60,7 +65,7 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const owners = pod.inner("metadata").list("ownerReferences");
     const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
     const changed = conditionOf(status, "Ready")?.time("lastTransitionTime");
-    const restarts = containers.flatMap(restartTime);
+    const restarts = containers.flatMap(restartOf);
     return {
         name,
         component: label === PROBE || (mirror && label === BALANCER) ? label : daemonSet,
@@ -68,17 +73,20 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
         ready,
         readySince: changed === undefined ? undefined : Date.parse(changed),
         containersReady: containers.length > 0 && containers.every((one) => one.flag("ready") === true),
-        restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts),
+        restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts.map(({ at }) => at)),
+        ...(restarts.length > 0 && { crashedAfter: Math.max(...restarts.map(({ crashedAfter }) => crashedAfter)) }),
         fault: faultOf(name, status),
         ...defined({ address: status.text("podIP") || undefined }),
         ...(phase === "Failed" && { hasFailed: true }),
     };
 }
 
-function restartTime(container: Fields): number[] {
+function restartOf(container: Fields): { readonly at: number; readonly crashedAfter: number }[] {
     const startedAt = container.inner("state").inner("running").time("startedAt");
-    const crashed = (container.inner("lastState").inner("terminated").integer("exitCode") ?? 0) !== 0;
-    return crashed && startedAt !== undefined ? [Date.parse(startedAt)] : [];
+    const previous = container.inner("lastState").inner("terminated");
+    if (startedAt === undefined || (previous.integer("exitCode") ?? 0) === 0) return [];
+    const duration = Date.parse(previous.time("finishedAt") ?? "") - Date.parse(previous.time("startedAt") ?? "");
+    return [{ at: Date.parse(startedAt), crashedAfter: duration >= 0 ? duration : Infinity }];
 }
 
 function faultOf(pod: string, status: Fields): PodFault | undefined {

@@ -12,8 +12,11 @@ import {
     tolerates,
 } from "../../model/system-pods";
 
-/** A container without a readiness probe is Ready between two crashes. It must stay up for this many milliseconds. */
-const STABLE_AFTER = 10_000;
+/**
+ * A container without a readiness probe is Ready between two crashes. It must outlast its crashed run twice over and by the `margin`, or
+ * stay up for the `limit`, in milliseconds. For example, 3 s suffice after an immediate exit on a port that was still in use.
+ */
+const STABLE_AFTER = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
 const OVERDUE_AFTER = 120_000;
 
@@ -49,8 +52,17 @@ export function unreadyComponents({ node, pods, daemonSets, announced, now }: Sy
     });
 }
 
-function isStable({ ready, containersReady, restartedAt = 0 }: SystemPod, now: number): boolean {
-    return ready && containersReady && Math.abs(now - restartedAt) >= STABLE_AFTER;
+function isStable(
+    { ready, containersReady, restartedAt = 0, crashedAfter = Infinity }: SystemPod,
+    now: number,
+): boolean {
+    const required = Math.min(STABLE_AFTER.margin + 2 * crashedAfter, STABLE_AFTER.limit);
+    return ready && containersReady && Math.abs(now - restartedAt) >= required;
+}
+
+/** Whether a pod of the component reports a fault or a crash, as opposed to nothing yet. */
+export function hasFailed(pods: readonly SystemPod[], component: string): boolean {
+    return pods.some((pod) => pod.component === component && (pod.fault ?? pod.restartedAt) !== undefined);
 }
 
 function runsOn({ nodeTerms, tolerations }: DaemonSet, { labels, taints }: NodeObject): boolean {

@@ -1,7 +1,7 @@
 /** Proves that a Node can give a new pod an address. k0s's own pods cannot show this, because they use the host's network. */
 import { randomBytes } from "node:crypto";
 import { KubeError } from "../../adapters/kube/errors";
-import { type Look, waitFor } from "../../basics/deadline";
+import { type Look, pollInterval, waitFor } from "../../basics/deadline";
 import { CommandError, reasonOf, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { describeFault } from "../../decide/state/system-pods";
@@ -15,10 +15,14 @@ import { type NodeHost, podAdvice, type PodWait } from "./node-host";
 const CREATION_TIMEOUT = 30_000;
 /** Milliseconds. The kubelet retries a sandbox after 10 to 15 s. */
 const BRIEF_TIMEOUT = 20_000;
+/** Milliseconds between two requests to retry it sooner. */
+const RETRY_PAUSES = { interval: 2000, maxInterval: 15_000 };
+const ATTEMPT_ANNOTATION = "pulumi-mke/attempt";
 
 /** `skipped`: why the pod could not be tried. That is no evidence against the Node. */
 export interface ProbeResult {
     readonly skipped?: string;
+    readonly hasAddress?: true;
 }
 
 /** Runs a pod on the Node until it has an address, and fails if it gets none. Also deletes the pods of interrupted probes. */
@@ -33,15 +37,17 @@ export async function probePodNetwork(host: NodeHost, node: NodeObject, wait: Po
     const name = `${PROBE}-${randomBytes(4).toString("hex")}`;
     const find = async (): Promise<SystemPod | undefined> =>
         (await kube.system.podsOn(node.name)).find((pod) => pod.name === name);
+    const retrySandbox = sandboxRetries(host, name);
     const look = async (): Promise<Look<ProbeResult>> => {
         const pod = await find();
-        if (pod?.address !== undefined) return { done: {} };
+        if (pod?.address !== undefined) return { done: { hasAddress: true } };
         if (pod?.hasFailed === true && pod.fault !== undefined && !pod.fault.reason.startsWith("Deadline"))
             return { done: { skipped: `the kubelet rejected ${describeFault(pod.fault)}` } };
         const refusal = pod
             ? undefined
             : await create(host, wait, () => kube.system.createProbe(name, node.name, pauseImage));
         if (refusal !== undefined) return { done: { skipped: refusal } };
+        if (pod !== undefined) await retrySandbox();
         return { seen: `a new pod gets no address on Node ${node.name}`, topic: "system-pods" };
     };
     try {
@@ -55,6 +61,19 @@ export async function probePodNetwork(host: NodeHost, node: NodeObject, wait: Po
     } finally {
         await optional(deleteProbes(host));
     }
+}
+
+/** The kubelet syncs a pod as soon as it changes. That matters while a CNI pod is Ready but has not configured the node yet. */
+function sandboxRetries({ cluster: { kube } }: NodeHost, name: string): () => Promise<void> {
+    const started = performance.now();
+    let [due, attempt] = [started + RETRY_PAUSES.interval, 1];
+    return async () => {
+        const now = performance.now();
+        if (now < due) return;
+        due = now + pollInterval({ waited: now - started, lastPoll: 0 }, RETRY_PAUSES);
+        attempt += 1;
+        await optional(kube.system.annotatePod(name, { [ATTEMPT_ANNOTATION]: String(attempt) }));
+    };
 }
 
 /** For a Node that is not required to pass: returns why it did not. */

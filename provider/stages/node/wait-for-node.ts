@@ -10,6 +10,7 @@ import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { type Action, action, milestone, nothingToDo, onlyWhere, type Outcome } from "../stage";
 import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
+import { confirmKubelet, mayBeStale } from "./wait-for-kubelet";
 import { podEvidence, waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
@@ -83,14 +84,26 @@ async function untilReady(
     deadline: Deadline,
 ): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
+    const wait = { stage: STAGE, deadline };
+    let node = await untilNodeReady(operation, { ...wait, ...patience });
+    await waitForPods(operation, node, wait, async (hasStartedPod) => {
+        if (!mayBeStale(operation)) return;
+        await confirmKubelet(operation, wait, hasStartedPod);
+        node = await untilNodeReady(operation, wait);
+    });
+    return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
+}
+
+function untilNodeReady(
+    operation: HostOperation,
+    wait: Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "seesItThrough">,
+): Promise<NodeObject> {
     let last: NodeObject | undefined;
-    const node = await explainedWait<NodeObject>(operation, {
-        stage: STAGE,
-        deadline,
-        ...patience,
+    return explainedWait<NodeObject>(operation, {
+        ...wait,
         look: async () => {
             last = await operation.cluster.kube.node(operation.nodeName);
-            return judgeNode(operation, last, deadline, (found) =>
+            return judgeNode(operation, last, wait.deadline, (found) =>
                 found.ready || isRegistrationEnough(operation, found)
                     ? { done: found }
                     : { seen: describeNotReady(found) },
@@ -99,8 +112,6 @@ async function untilReady(
         pods: async (limit) => (last && hasWorkingKubelet(last) ? podEvidence(operation, last, limit) : undefined),
         advice: () => adviceFor(operation, last),
     });
-    await waitForPods(operation, node, { stage: STAGE, deadline });
-    return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
 function adviceFor({ kind, target, nodeName }: HostOperation, node: NodeObject | undefined): string {

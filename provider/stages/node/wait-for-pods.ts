@@ -1,27 +1,31 @@
+import { BALANCER_KUBECONFIG } from "../../adapters/k0s/balancer";
 import type { Deadline, Look } from "../../basics/deadline";
 import type { PodEvidence } from "../../decide/host/wait-cause";
-import { describeFailing, type UnreadyComponent, unreadyComponents } from "../../decide/state/system-pods";
+import { describeFailing, hasFailed, type UnreadyComponent, unreadyComponents } from "../../decide/state/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { redactedLine } from "../../model/secrets";
 import { BALANCER, PROBE, REQUIRED_DAEMON_SETS, type SystemPod } from "../../model/system-pods";
 import { explainedWait } from "../service/explained-wait";
+import { tryBalancer } from "./balancer";
 import { type NodeHost, podAdvice, type PodWait, waitsForPods } from "./node-host";
 import { probeBriefly, probePodNetwork } from "./probe-pod-network";
 
-/** Exists while k0s runs a balancer on the host. */
-const BALANCER_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
-
 /**
  * Waits until the balancer, kube-proxy and CNI pods that k0s runs on the Node are Ready, and until a new pod has got an address there.
- * Warns about other failing system pods. After a restart, `waitForKubelet` must come first: until then the pods' statuses are those of
- * the previous kubelet.
+ * Warns about other failing system pods. After a restart the first statuses may be the previous kubelet's, so they are checked again after
+ * the probe and `confirm`.
  */
-export async function waitForPods(host: NodeHost, node: NodeObject, wait: PodWait): Promise<void> {
+export async function waitForPods(
+    host: NodeHost,
+    node: NodeObject,
+    wait: PodWait,
+    confirm?: (hasStartedPod: boolean) => Promise<void>,
+): Promise<void> {
     let found = await untilComponentsReady(host, node, wait);
     // A new pod may depend on the component that is excused.
     if (waitsForPods(host) && found.excused.length === 0) {
-        await requireAddress(host, node, wait);
-        // After a reboot, the pods still show Ready until the kubelet has looked at them. It has, once it has started a new pod.
+        const hasStartedPod = await requireAddress(host, node, wait);
+        await confirm?.(hasStartedPod);
         found = await untilComponentsReady(host, node, wait);
     }
     const { pods, excused } = found;
@@ -46,14 +50,16 @@ function untilComponentsReady(host: NodeHost, node: NodeObject, wait: PodWait): 
     });
 }
 
-async function requireAddress(host: NodeHost, node: NodeObject, wait: PodWait): Promise<void> {
+/** Returns whether a pod got an address. It fails instead, unless the pod could not be tried or got none before the restart either. */
+async function requireAddress(host: NodeHost, node: NodeObject, wait: PodWait): Promise<boolean> {
     if (host.progress.failingBefore?.includes(PROBE) === true) {
         const failure = await probeBriefly(host, node, wait);
         if (failure !== undefined) warn(host, `pods could not start before the restart, and still cannot: ${failure}`);
-        return;
+        return false;
     }
-    const { skipped } = await probePodNetwork(host, node, wait);
+    const { skipped, hasAddress = false } = await probePodNetwork(host, node, wait);
     if (skipped !== undefined) warn(host, `could not check that Node ${node.name} can start pods: ${skipped}`);
+    return hasAddress;
 }
 
 function warn({ log, inputs }: NodeHost, text: string): void {
@@ -83,7 +89,10 @@ async function readPods(host: NodeHost, node: NodeObject, deadline: Deadline): P
     const [pods, daemonSets] = await Promise.all([kube.system.podsOn(node.name), kube.system.daemonSets()]);
     const known = [...pods.map(({ component }) => component), ...daemonSets.map(({ name }) => name)];
     const announced = await announcedComponents(host, known, deadline);
-    const unready = unreadyComponents({ node, pods, daemonSets, announced, now: kube.now() });
+    const reported = unreadyComponents({ node, pods, daemonSets, announced, now: kube.now() });
+    const mayLag = reported.some(({ component }) => component === BALANCER) && !hasFailed(pods, BALANCER);
+    const isServing = mayLag && (await tryBalancer(host, deadline)) === "serves";
+    const unready = reported.filter(({ component }) => !(isServing && component === BALANCER));
     const isAwaited = ({ component }: UnreadyComponent): boolean =>
         waitsForPods(host) && host.progress.failingBefore?.includes(component) !== true;
     return { pods, awaited: unready.filter(isAwaited), excused: unready.filter((one) => !isAwaited(one)) };

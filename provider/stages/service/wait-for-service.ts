@@ -6,6 +6,7 @@ import type { Deadline, WaitOptions } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
+import { beginKubeletStart } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
 import { explainedWait } from "./explained-wait";
 import { restart } from "./install-service";
@@ -41,6 +42,7 @@ async function untilItAnswers(
 ): Promise<void> {
     const { target, inputs, kind } = operation;
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
+    await beginKubeletStart(operation, deadline);
     await explainedWait<true>(operation, {
         stage: STAGE,
         deadline,

@@ -170,6 +170,7 @@ describe("the guard of an operation", () => {
             "describe-files",
             "list-files",
             "list-images",
+            "list-listeners",
             "unknown-names",
             "check-flags",
             "selinux-rules",

@@ -29,6 +29,9 @@ describeReal("the evictions", (real) => {
             (await system.podsByNode()).get("w8")?.map(({ component, address }) => [component, address]),
             [["pulumi-mke-probe", undefined]],
         );
+        await system.annotatePod("probe", { attempt: "2" });
+        const stored = await real.server().request("GET", "/api/v1/namespaces/kube-system/pods/probe");
+        assert.match(JSON.stringify(stored), /"annotations":\{"attempt":"2"\}/);
         await system.deletePod("probe", 0);
         assert.deepEqual(await system.podsOn("w8"), []);
     });

@@ -13,7 +13,10 @@ describe("waiting for kubelet after a restart", () => {
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1", { kubeletPort: 10251 })] }),
-            target: { reach: async (host, port) => (host === listensAt && port === 10251 ? "open" : "refused") },
+            target: {
+                reach: async (host, port) => (host === listensAt && port === 10251 ? "open" : "refused"),
+                listeners: async () => [{ port: 10251, inode: "1" }],
+            },
             ...more,
         });
     const polls = async ({ operation, calls }: Scene): Promise<number> => {

@@ -83,6 +83,27 @@ describe("waiting for k0s's pods on a Node", () => {
         await wait(withPods(withProxy({ restartedAt: NOW - 60_000 })));
     });
 
+    for (const [ranFor, upFor, isStable] of [
+        [0, 2, false],
+        [0, 3, true],
+        [2, 6, false],
+        [2, 7, true],
+        [600, 9, false],
+        [600, 10, true],
+        [NaN, 9, false],
+    ] as const) {
+        it(`${isStable ? "accepts" : "waits for"} a pod that crashed after ${ranFor} s and is up for ${upFor} s`, async () => {
+            const ago = (seconds: number) => new Date(NOW - seconds * 1000).toJSON() as string | null;
+            const terminated = { exitCode: 1, startedAt: ago(20 + ranFor), finishedAt: ago(20) };
+            const container = { name: "a", state: { running: { startedAt: ago(upFor) } }, lastState: { terminated } };
+            const metadata = { name: "a", namespace: "kube-system", uid: "1" };
+            const { restartedAt, crashedAfter = NaN } =
+                parseSystemPod({ metadata, status: { containerStatuses: [container] } }) ?? assert.fail();
+            const waiting = wait(withPods(withProxy({ restartedAt, crashedAfter })));
+            await (isStable ? waiting : assert.rejects(waiting, /kube-proxy-zd9wp is not Ready/));
+        });
+    }
+
     it('only warns with waitFor: "registered", for the successor of a dead node, and of an earlier failure', async () => {
         const [successor, restarted] = [withPods(BROKEN), withPods(BROKEN)];
         await noteFailingPods(restarted.operation);

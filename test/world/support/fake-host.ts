@@ -75,6 +75,7 @@ export function fakeHost(
         cleanUp: async () => ({ left: [] }),
         connect: async () => Promise.reject(new Error("a fake host connects to nothing")),
         reach: async () => "open",
+        listeners: async () => [{ port: 10250, inode: "1" }],
         resolve: async () => new Map(),
     };
     const bound: Host = recorded(name, calls, own, answers, {
@@ -106,6 +107,7 @@ export function fakeHost(
         cleanUp: ({ dataDir }, k0sPath) => `${dataDir} ${k0sPath}`,
         removeFiles: (paths) => paths.join(" "),
         reach: (host, port) => `${host}:${port}`,
+        listeners: () => "",
         resolve: (names) => names.join(" "),
     });
     // Being bound is nothing that the host is asked.

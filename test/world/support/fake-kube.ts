@@ -80,6 +80,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             podsByNode: async () => new Map(),
             daemonSets: async () => [],
             createProbe: none,
+            annotatePod: none,
             deletePod: none,
         },
         dynamicConfig: async () => undefined,

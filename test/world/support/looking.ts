@@ -5,6 +5,7 @@ export const LOOKING: ReadonlySet<string> = new Set([
     "exists",
     "describe-files",
     "list-files",
+    "list-listeners",
     "service-state",
     "journal",
     "k0s-version",

@@ -41,6 +41,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "describe-files": material.describeFiles,
     "list-files": material.listFiles,
     "list-images": material.listImages,
+    "list-listeners": service.listListeners,
     "make-directories": material.makeDirectories,
     "own-files": material.ownFiles,
     "unknown-names": material.unknownNames,

@@ -7,6 +7,7 @@ import { type Program, ProgramFailure, type Values } from "./program";
 /** Flags that k0s 1.36 refuses without a value. */
 const SWITCHES = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
 const SHUTDOWN_SECONDS = 3;
+const KUBELET_PORT = 10250;
 /** Made by `k0s install controller`, deleted by `k0s reset`. */
 export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler"];
 const SECRET_LINE =
@@ -53,6 +54,12 @@ export const service: Program = (host, values) => {
 };
 
 export const rebootRequired: Program = ({ files }, values) => (files.exists(values.get("FLAG_FILE")) ? "yes" : "no");
+
+/** Only the kubelet's socket: the simulation runs no node-local balancer. */
+export const listListeners: Program = (host) =>
+    host.listener(KUBELET_PORT, true, "127.0.0.1") === undefined
+        ? ""
+        : `${KUBELET_PORT.toString(16).toUpperCase()} 1\n`;
 
 export const reboot: Program = (host) => {
     const { clock } = host.world;

@@ -1,0 +1,33 @@
+import { servesTls } from "../../adapters/host/serves-tls";
+import { balancerAddress } from "../../adapters/k0s/balancer";
+import type { Deadline } from "../../basics/deadline";
+import { optional } from "../../basics/optional";
+import { hasOnlyNewListeners } from "../../decide/state/kubelet-start";
+import type { Listener } from "../../model/kubelet-start";
+import type { NodeHost } from "./node-host";
+
+const HANDSHAKE_TIMEOUT = 2000;
+
+/**
+ * Tries to reach an API server through the node-local balancer that k0s has just started. k0s replaces that pod at every start, and
+ * its status in the API can lag by 10 s. "unproven" is no evidence against the balancer: the pod's status then decides.
+ */
+export async function tryBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
+    const { target } = host;
+    const before = listenersBeforeStart(host);
+    if (before === undefined) return "unproven";
+    const attempt = async (): Promise<"serves" | "none" | undefined> => {
+        const address = await balancerAddress(target, deadline);
+        if (address === undefined) return "none";
+        if (address === null || !hasOnlyNewListeners(address.port, before, await target.listeners(deadline)))
+            return undefined;
+        return (await servesTls(target, address, deadline.within(HANDSHAKE_TIMEOUT))) ? "serves" : undefined;
+    };
+    return (await optional(attempt())) ?? "unproven";
+}
+
+/** undefined if they are not known. A host that had no k0s service had no balancer. */
+function listenersBeforeStart({ progress, hostFacts, kind }: NodeHost): readonly Listener[] | undefined {
+    if (progress.kubeletStart !== undefined) return progress.kubeletStart.before?.listeners;
+    return hostFacts.units[kind] === undefined ? [] : undefined;
+}
