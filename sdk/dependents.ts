@@ -2,14 +2,17 @@
  * The engine shows a node to the provider only after its dependencies are done. So that a control plane can check and supply all hosts
  * up front, its first node carries the inputs of the nodes that wait for it.
  */
+import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../provider/basics/defined";
+import { type Bag, isBag } from "../provider/model/bag";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import { filesWithSums } from "./files";
 import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
+import type { FileArgs } from "./settings-args";
 
 /** What checking a host and copying k0s to it needs. */
 const CARRIED = [
@@ -73,7 +76,19 @@ export class Dependents {
 function carriedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]> {
     const given: Partial<Record<keyof MkeControllerNodeArgs, unknown>> = args;
     const carried = Object.fromEntries(CARRIED.map((name) => [name, given[name]]));
-    // Only an upgrade checks files, and they can be large.
-    const files = args.upgrade === undefined || args.files === undefined ? undefined : filesWithSums(args.files);
+    // Only an upgrade checks all files, and they can be large.
+    const needed = args.upgrade === undefined ? knownBundles(args.files) : args.files;
+    const files = needed === undefined ? undefined : filesWithSums(needed);
     return new Promise((resolve) => sdk.output(defined({ ...carried, files })).apply(resolve));
+}
+
+/** The files that may be image bundles, as far as the program gives plain values: an output may wait for the control plane. */
+function knownBundles(files: unknown): Record<string, FileArgs> | undefined {
+    const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);
+    const bundles = Object.entries(isPlain(files) ? files : {}).flatMap(([path, file]) => {
+        const { source, sha256 } = isPlain(file) ? file : {};
+        if (typeof source !== "string" || posix.basename(posix.dirname(path)) !== "images") return [];
+        return [[path, { source, ...(typeof sha256 === "string" && { sha256 }) }] as const];
+    });
+    return bundles.length === 0 ? undefined : Object.fromEntries(bundles);
 }

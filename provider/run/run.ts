@@ -36,6 +36,8 @@ export class Run {
     readonly dependents = new KnownDependents();
     /** By the resource that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
+    /** Removes the image bundles that were copied ahead of a join, by the resource that will install them. */
+    readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
     readonly silent = new SilentHosts();
     readonly inFlight = new InFlight();
     /** IDs of the clusters whose last controller this process has removed. */

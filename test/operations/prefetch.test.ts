@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { readFileSync } from "node:fs";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, it } from "mocha";
 import { Prefetch } from "../../provider/operations/create/prefetch";
 import { newNode } from "../../provider/operations/reconcile/session";
@@ -37,5 +38,52 @@ describe("copying k0s to a large pool in advance", function () {
         });
 
         assert.equal(workers.filter(({ files }) => files.list("/usr/local/bin").length > 0).length, PARALLEL_COPIES);
+    });
+});
+
+describe("copying a worker's image bundle in advance", function () {
+    this.timeout("2m");
+    const IMAGES = "/var/lib/k0s/images";
+    const files = { [`${IMAGES}/bundle.tar`]: { source: __filename } };
+    let world: World;
+    afterEach(() => world.close());
+
+    /** The first controller supplies w1, and then ends with `result`. */
+    async function supply(result: () => Promise<void>): Promise<void> {
+        world = await World.start([]);
+        const { outs } = await world.create("c1");
+        const node = newNode(new Run(), inputsOf(outs), {});
+        const { owner, host, connection, preflight } = world.inputs("w1");
+        const dependents = [{ kind: "worker", owner, inputs: { host, connection, preflight, files } }];
+        node.run.dependents.checked({ owner: outs["owner"], lifecycle: { component: "cp" }, intent: { dependents } });
+        const helper = openTarget(node).onMachine({ machineId: String(outs["machineId"]) });
+        await Prefetch.during(node, async (prefetch) => {
+            prefetch.supplyDependents({
+                host: helper,
+                path: "/usr/local/bin/k0s",
+                version: K0S_VERSION,
+                arch: "amd64",
+            });
+            while (bundleCopies() === 0) await sleep(10);
+            await result();
+        });
+    }
+    const bundleCopies = () =>
+        world.sim.events.filter(({ kind, what }) => kind === "stream" && what.includes(IMAGES)).length;
+
+    it("saves the worker's join the copy, also in a later run", async () => {
+        await supply(() => Promise.resolve());
+        await world.create("w1", { files });
+        const disk = world.sim.find("w1").files;
+        assert.deepEqual([bundleCopies(), disk.list(IMAGES)], [1, ["bundle.tar"]]);
+        assert.equal(disk.text(`${IMAGES}/bundle.tar`), readFileSync(__filename, "utf8"));
+    });
+
+    it("leaves nothing on the worker if the controller fails", async () => {
+        await assert.rejects(
+            supply(() => Promise.reject(new Error("no quorum"))),
+            /no quorum/,
+        );
+        assert.equal(world.sim.find("w1").files.exists("/var/lib/k0s"), false);
     });
 });

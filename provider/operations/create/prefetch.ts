@@ -22,12 +22,11 @@ import type { Round } from "../reconcile/task";
 
 type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
 
-/** Controllers join one at a time, and workers after them. Their binaries, and the controllers' image bundles, are copied up front, in parallel and without the lock. */
+/** Controllers join one at a time, and workers after them. Their binaries and image bundles are copied up front, in parallel and without the lock. */
 export class Prefetch {
     private toDependents: Promise<void> | undefined;
     /** Dependents that are still queued by then copy the binary themselves, so that a large pool does not delay the controllers. */
     private isFinished = false;
-    private removeBundles: (() => Promise<unknown>) | undefined;
 
     private constructor(private readonly node: Node) {}
 
@@ -37,10 +36,12 @@ export class Prefetch {
         const prefetch = new Prefetch(node);
         const unused = [keyOf(inputs)];
         try {
-            return await action(prefetch);
+            const result = await action(prefetch);
+            // The join has moved them into place.
+            run.prefetchedBundles.delete(keyOf(inputs));
+            return result;
         } catch (error) {
             unused.push(...run.dependents.of(inputs.owner).map(({ kind, owner }) => keyOf({ role: kind, owner })));
-            await prefetch.removeBundles?.();
             throw error;
         } finally {
             prefetch.isFinished = true;
@@ -97,8 +98,9 @@ export class Prefetch {
         try {
             const machine = await openDependent(withJoinVersion(inputs, source.version));
             if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
-            if (wantsBinaryEarly(machine.hostFacts, machine.inputs, source.version))
-                await this.copy({ ...access, ...machine }, source);
+            const { hostFacts, inputs: own } = machine;
+            if (wantsBinaryEarly(hostFacts, own, source.version)) await this.copy({ ...access, ...machine }, source);
+            if (mayReceiveEarly(hostFacts, own, own.k0s.version ?? source.version)) await this.copyBundles(machine);
         } catch (error) {
             logOf(inputs).line(`k0s was not copied in advance: ${reasonOf(error)}`);
         }
@@ -120,19 +122,26 @@ export class Prefetch {
 
     private async copyBundles(receiver: Prefetching): Promise<void> {
         const { inputs, log, target } = receiver;
-        if (this.removeBundles !== undefined || Object.keys(bundlesOf(inputs)).length === 0) return;
+        const { prefetchedBundles } = this.node.run;
+        if (this.isFinished || prefetchedBundles.has(keyOf(inputs))) return;
+        if (Object.keys(bundlesOf(inputs)).length === 0) return;
         const made: PrefetchedPaths = { files: [], directories: [] };
-        this.removeBundles = () =>
-            target.material
+        // Not bound to the marker, which the join changes.
+        const { material } = target.onMachine({ machineId: receiver.hostFacts.machineId });
+        prefetchedBundles.set(keyOf(inputs), () =>
+            material
                 .remove(made.files, made.directories, commandDeadline())
-                .catch((error: unknown) => log.line(`could not remove ${made.files.join(", ")}: ${reasonOf(error)}`));
+                .catch((error: unknown) => log.line(`could not remove ${made.files.join(", ")}: ${reasonOf(error)}`)),
+        );
         await prefetchBundles(receiver, made);
     }
 
     private async discard(key: string): Promise<void> {
-        const { prefetched } = this.node.run;
-        const file = prefetched.get(key);
+        const { prefetched, prefetchedBundles } = this.node.run;
+        const [file, removeBundles] = [prefetched.get(key), prefetchedBundles.get(key)];
         prefetched.delete(key);
+        prefetchedBundles.delete(key);
+        await removeBundles?.();
         await file?.remove();
     }
 }

@@ -54,6 +54,19 @@ describe("the first node of a control plane", () => {
         assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["environment"], environment);
     });
 
+    it("carries their image bundles, but no other file and no output, unless they upgrade", async () => {
+        const registered = startMocks();
+        const bundle = { source: __filename, sha256: "a".repeat(64) };
+        const files = {
+            "/var/lib/k0s/images/a.tar": bundle,
+            "/var/lib/k0s/images/b.tar": { source: pulumi.output(__filename) },
+            "/etc/app/key": { source: __filename },
+        };
+        await known(new MkeControlPlane("cp", { hosts: HOSTS, files }).cluster);
+        const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
+        assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["files"], { "/var/lib/k0s/images/a.tar": bundle });
+    });
+
     it("carries them as a secret", async () => {
         const registered = startMocks();
         await known(new MkeControlPlane("cp", { hosts: HOSTS }).cluster);
