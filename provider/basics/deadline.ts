@@ -94,12 +94,12 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     }
 }
 
-/** A pause adds at most a tenth to the wait, unless polls are slow: a busy host or API server is left alone for as long as it took. */
+/** A pause adds at most a twentieth to the wait, unless polls are slow: a busy host or API server is left alone for as long as it took. */
 export function pollInterval(
     { waited, lastPoll }: { readonly waited: number; readonly lastPoll: number },
     { interval = 200, maxInterval = 2000 }: Pick<WaitOptions<unknown>, "interval" | "maxInterval"> = {},
 ): number {
-    return Math.min(Math.max(interval, waited / 10, lastPoll), maxInterval);
+    return Math.min(Math.max(interval, waited / 20, lastPoll), maxInterval);
 }
 
 /** What the last look that answered found, and how the last one after it failed. */

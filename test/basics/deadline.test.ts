@@ -121,10 +121,10 @@ describe("waiting for a state", () => {
 });
 
 describe("the pause between polls", () => {
-    it("is a tenth of the wait so far, within its limits", () => {
+    it("is a twentieth of the wait so far, within its limits", () => {
         assert.deepEqual(
             [0, 6000, 60_000].map((waited) => pollInterval({ waited, lastPoll: 5 })),
-            [200, 600, 2000],
+            [200, 300, 2000],
         );
     });
 
