@@ -147,8 +147,10 @@ run_k0s() {
 }
 
 require_whole() {
-    gzip -t "$work/archive" || fail 'the archive is damaged; is the disk full?'
-    gzip -dc "$work/archive" | tar -tf - >"$work/list" || fail 'the archive cannot be read'
+    # One pass, because image bundles take long. tar may stop before gzip has reached its checksum.
+    { gzip -dc "$work/archive" && : >"$work/intact"; } | { tar -tf - >"$work/list" && : >"$work/readable"; cat >/dev/null; } || true
+    [ -e "$work/intact" ] || fail 'the archive is damaged; is the disk full?'
+    [ -e "$work/readable" ] || fail 'the archive cannot be read'
     for part in k0s.yaml etcd-snapshot.db pki/ca.key pulumi-mke/; do
         grep -q -x "$part" "$work/list" || fail "the archive lacks $part"
     done
