@@ -7,6 +7,7 @@ import { refuseImport } from "./options";
 import { sdk } from "./program-sdk";
 import { propertiesOf } from "./properties";
 import type { NodeResult } from "./result";
+import { pauseStackTraces } from "./sdk-internals";
 
 /** Base class of `MkeControllerNode` and `MkeWorkerNode`: a dynamic resource with their common outputs. */
 export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult {
@@ -71,14 +72,16 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     ) {
         refuseImport(name, opts);
         const kind = type === "WorkerNode" ? "worker" : "controller";
-        super(
-            stub,
-            name,
-            { ...outputs, ...propertiesOf(name, args, opts?.parent), ...intentProperties(kind, name, args, opts) },
-            opts,
-            "mke",
-            type,
-        );
+        const given = propertiesOf(name, args, opts?.parent);
+        const properties = { ...outputs, ...given, ...intentProperties(kind, name, args, opts) };
+        const resume = pauseStackTraces();
+        try {
+            super(stub, name, properties, opts, "mke", type);
+        } catch (error) {
+            resume(error);
+            throw error;
+        }
+        resume();
         watchDelivery(kind, this);
         this.controllers = sdk.unsecret(this.cluster.apply(hostsIn));
     }

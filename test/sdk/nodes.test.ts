@@ -19,6 +19,18 @@ describe("the resource classes", () => {
         registered = startMocks();
     });
 
+    it("leave stack traces on, also for the error of a transformation", () => {
+        const limit = Error.stackTraceLimit;
+        const args = { host: "10.0.0.21", cluster: CLUSTER };
+        new MkeWorkerNode("w1", args);
+        assert.equal(Error.stackTraceLimit, limit);
+        const transformations = [() => assert.fail(new Error("no workers"))];
+        assert.throws(() => new MkeWorkerNode("w2", { ...args, host: "10.0.0.22" }, { transformations }), {
+            stack: /no workers\n[^]*nodes\.test\./,
+        });
+        assert.equal(Error.stackTraceLimit, limit);
+    });
+
     it("register under the types and with the text that are in existing states", async () => {
         const nodes = [
             new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER }),
