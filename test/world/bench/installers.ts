@@ -4,54 +4,48 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { Document } from "yaml";
 import { joinByHand } from "../lab/by-hand";
 import { eventually } from "../lab/checks";
-import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
-import {
-    CONTROLLER_FLAGS,
-    GATEWAY,
-    LAB_DIR,
-    type Machine,
-    on,
-    send,
-    startFirstController,
-    WORKER_FLAGS,
-} from "../lab/machines";
+import type { Release } from "../lab/default-cluster";
+import type { K0sBinary, Layout } from "../lab/from-blank";
+import { GATEWAY, LAB_DIR, type Machine, on, send, startFirstController, WORKER_FLAGS } from "../lab/machines";
 import type { Engine } from "../support/engine";
+import type { BenchCluster } from "./clusters";
 import { stageTable } from "./stages";
 
 const WAIT_SECONDS = 300;
 
 export interface Installer {
     readonly name: string;
-    readonly bootstrap: (k0s: K0sBinary) => Promise<unknown>;
-    readonly upgrade: (k0s: K0sBinary) => Promise<unknown>;
+    readonly bootstrap: (release: Release) => Promise<unknown>;
+    readonly upgrade: (release: Release) => Promise<unknown>;
 }
 
-export function withPulumi(layout: Layout, engine: Engine): Installer {
-    const up = async (k0s: K0sBinary): Promise<void> => {
+export function withPulumi({ program }: BenchCluster, engine: Engine): Installer {
+    const up = async (release: Release): Promise<void> => {
         const before = engine.output.length;
-        await engine.up(clusterProgram(layout, k0s));
-        console.log(`Seconds in each stage, to ${k0s.version}:\n${stageTable(engine.output.slice(before).join(""))}\n`);
+        await engine.up(program(release));
+        const table = stageTable(engine.output.slice(before).join(""));
+        console.log(`Seconds in each stage, to ${release.k0s.version}:\n${table}\n`);
     };
     return { name: "pulumi up", bootstrap: up, upgrade: up };
 }
 
-export function withK0sctl({ controllers, workers, nodeLocal }: Layout, k0sctl: string, folder: string): Installer {
-    const apply = async ({ localPath, version }: K0sBinary): Promise<void> => {
+export function withK0sctl(cluster: BenchCluster, k0sctl: string, folder: string): Installer {
+    const { controllers, workers } = cluster.layout;
+    const apply = async ({ k0s: { localPath, version }, files }: Release): Promise<void> => {
         const hosts = [...controllers, ...workers].map((machine) => ({
             role: workers.includes(machine) ? "worker" : "controller+worker",
-            installFlags: workers.includes(machine) ? WORKER_FLAGS : CONTROLLER_FLAGS,
+            installFlags: workers.includes(machine) ? WORKER_FLAGS : cluster.controllerFlags,
             ssh: { address: machine.address, user: "root", keyPath: join(LAB_DIR, "key") },
             // Without this, k0sctl ignores the path and has each host download the release.
             uploadBinary: true,
             k0sBinaryPath: localPath,
+            files: Object.entries(files).map(([dst, { source }]) => ({ src: source, dst })),
         }));
-        const config = new Document(await clusterConfig(nodeLocal));
-        // The provider's bootstrap enables it by default, and k0sctl does not.
-        if (nodeLocal === true) config.setIn(["spec", "network", "nodeLocalLoadBalancing", "enabled"], true);
-        const spec = { hosts, k0s: { version, config } };
+        // The grace period of client.yaml's server. k0sctl would replace it with two minutes, which the server would use up.
+        const options = { drain: { gracePeriod: "8s" } };
+        const spec = { hosts, options, k0s: { version, config: cluster.k0sConfig } };
         const file = join(folder, "k0sctl.yaml");
         await writeFile(file, JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec }));
         const env = {
@@ -77,12 +71,12 @@ export function withScript({ controllers, workers }: Layout): Installer {
     };
     return {
         name: "a script of k0s commands",
-        async bootstrap({ localPath: k0s }) {
+        async bootstrap({ k0s: { localPath: k0s } }) {
             await startFirstController(first, { externalAddress: GATEWAY });
             for (const machine of others) await joinByHand(machine, first, { k0s });
             await Promise.all(workers.map((machine) => joinByHand(machine, first, { k0s, isWorker: true })));
         },
-        async upgrade(k0s) {
+        async upgrade({ k0s }) {
             const all = [...controllers, ...workers];
             await Promise.all(all.map((machine) => send(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
             for (const machine of all) await restart(machine, k0s);
@@ -91,18 +85,20 @@ export function withScript({ controllers, workers }: Layout): Installer {
 }
 
 /** The tools return at different points, so each is timed until every k0s runs the version and all Nodes and system pods are Ready. */
-export function untilAllReady({ controllers, workers, nodeLocal }: Layout, { version }: K0sBinary): Promise<void> {
+export function untilAllReady({ layout, podsPerNode }: BenchCluster, { version }: K0sBinary): Promise<void> {
+    const { controllers, workers } = layout;
     const machines = [...controllers, ...workers];
     return eventually(WAIT_SECONDS, async () => {
         const lines = (await on(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers")).split("\n");
-        const [nodes, pods] = ["node/", "pod/"].map((kind) => lines.filter((line) => line.startsWith(kind)));
+        const [nodes, pods = []] = ["node/", "pod/"].map((kind) => lines.filter((line) => line.startsWith(kind)));
         assert.equal(
             nodes?.filter((line) => line.includes(" Ready ") && line.includes(minorOf(version))).length,
             machines.length,
         );
-        assert.equal(
-            pods?.filter((line) => / 1\/1 +Running /.test(line)).length,
-            nodeLocal === true ? machines.length : 0,
+        assert.ok(pods.length >= podsPerNode * machines.length, pods.join("\n"));
+        assert.deepEqual(
+            pods.filter((line) => !/ 1\/1 +Running /.test(line)),
+            [],
         );
         for (const status of await Promise.all(machines.map((machine) => on(machine, "k0s status"))))
             assert.ok(status.includes(version));

@@ -3,94 +3,104 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { startBalancer } from "../lab/balancer";
-import { binaryIn, type K0sBinary, type Layout } from "../lab/from-blank";
-import { bootMachine, c1, c2, c3, destroyLab, GATEWAY, machineAt, makeImage, placeImage, w1 } from "../lab/machines";
+import { Clients } from "../lab/client";
+import { ClientLogs } from "../lab/client-logs";
+import { type Release, removeBundles } from "../lab/default-cluster";
+import { binaryIn } from "../lab/from-blank";
+import { c1, destroyLab, GATEWAY } from "../lab/machines";
 import { Writer } from "../lab/writer";
 import { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
+import { type BenchCluster, defaultCluster, minimalCluster } from "./clusters";
 import { type Installer, untilAllReady, withK0sctl, withPulumi, withScript } from "./installers";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { type Figure, median, ratio, secondsOf } from "./table";
 
-const MACHINES: Layout = { controllers: [c1, c2, c3], workers: [w1, machineAt("w2", 22)] };
 const K0SCTL_GOAL = 1;
 const SCRIPT_GOAL = 1.2;
 
-/** Seconds. */
-interface Timings {
+interface Outcome {
+    /** Seconds, like the next two. */
     readonly bootstrap: number;
     readonly upgrade: number;
     readonly longestGap: number;
+    /** API writes and requests of clients during the upgrade. */
+    readonly requests: number;
+    readonly failed: number;
 }
 
 /** Bootstraps and upgrades lab machines with k0sctl or a script, and then with Pulumi. Reports the median of the runs. */
-export async function bootstrapAndUpgrade(runs: number): Promise<Figure[]> {
+export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: number): Promise<Figure[]> {
     const [from, to, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
-    if (from === undefined || to === undefined || cli === undefined) {
-        console.log(
-            "bootstrap and upgrade are not measured: they need K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI",
-        );
-        return [];
-    }
+    const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: router } = process.env;
+    if (from === undefined || to === undefined || cli === undefined)
+        return notMeasured(kind, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
+    if (kind === "default" && (k0sctl === undefined || router === undefined))
+        return notMeasured(kind, "K0SCTL_BINARY and KUBE_ROUTER_BINARY");
     // The table of stages needs every stage's line.
     process.env[LOG_VARIABLE] = "debug";
-    const k0sctl = process.env["K0SCTL_BINARY"];
-    // The script cannot set up node-local load balancing, which provides the system pods.
-    const layout = { ...MACHINES, nodeLocal: k0sctl !== undefined };
     const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
-    const image = join(folder, "image.tar");
-    const other = k0sctl === undefined ? withScript(layout) : withK0sctl(layout, k0sctl, folder);
-    const [baseline, own, membership]: [Timings[], Timings[], MembershipTimings[]] = [[], [], []];
+    const [baseline, own, membership]: [Outcome[], Outcome[], MembershipTimings[]] = [[], [], []];
     try {
-        await makeImage(image);
+        // The script cannot set up node-local load balancing.
+        const cluster = await (kind === "default" ? defaultCluster() : minimalCluster(folder, k0sctl !== undefined));
+        const other = k0sctl === undefined ? withScript(cluster.layout) : withK0sctl(cluster, k0sctl, folder);
+        const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
         for (let run = 0; run < runs; run += 1) {
             await rm(join(folder, "known_hosts"), { force: true });
-            await onBlankMachines(
-                layout,
-                image,
-                async () => void baseline.push(await measure(other, layout, from, to)),
-            );
+            await onBlankMachines(cluster, async () => void baseline.push(await measure(other, cluster, ...releases)));
             const engine = await Engine.start(cli, { name: "bench", show: (text) => process.stderr.write(text) });
-            await onBlankMachines(layout, image, async () => {
-                own.push(await measure(withPulumi(layout, engine), layout, from, to));
-                membership.push(await measureMembership(layout, engine, to));
+            await onBlankMachines(cluster, async () => {
+                own.push(await measure(withPulumi(cluster, engine), cluster, ...releases));
+                if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
             }).finally(() => engine.close());
         }
+        const comparison = { baselineName: other.name, goal: k0sctl === undefined ? SCRIPT_GOAL : K0SCTL_GOAL };
+        const figures = figuresOf(cluster, own, baseline, comparison);
+        return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
     } finally {
         await destroyLab();
+        await removeBundles();
         await rm(folder, { recursive: true });
     }
-    const of = (all: readonly Timings[], what: keyof Timings): number => median(all.map((timings) => timings[what]));
-    const comparison = { baselineName: other.name, unit: "s", goal: k0sctl === undefined ? SCRIPT_GOAL : K0SCTL_GOAL };
+}
+
+function notMeasured(kind: string, needs: string): Figure[] {
+    console.log(`bootstrap and upgrade of the ${kind} cluster are not measured: they need ${needs}`);
+    return [];
+}
+
+function figuresOf(
+    { title }: BenchCluster,
+    own: readonly Outcome[],
+    baseline: readonly Outcome[],
+    comparison: { readonly baselineName: string; readonly goal: number },
+): Figure[] {
+    const seconds = (name: string, what: keyof Outcome): Figure => {
+        const of = (runs: readonly Outcome[]): number => median(runs.map((run) => run[what]));
+        return ratio(`${title}: ${name}`, { ...comparison, own: of(own), baseline: of(baseline), unit: "s" });
+    };
+    const sum = (runs: readonly Outcome[], what: keyof Outcome): number =>
+        runs.reduce((all, run) => all + run[what], 0);
+    const failures = (runs: readonly Outcome[]): string => `${sum(runs, "failed")} of ${sum(runs, "requests")}`;
     return [
-        ...(["bootstrap", "upgrade"] as const).map((what) =>
-            ratio(`${what} of 3 controllers and 2 workers (real)`, {
-                ...comparison,
-                own: of(own, what),
-                baseline: of(baseline, what),
-            }),
-        ),
+        seconds("bootstrap", "bootstrap"),
+        seconds("upgrade", "upgrade"),
+        seconds("longest gap between writes in the upgrade", "longestGap"),
         {
-            what: "longest gap between writes during the upgrade",
-            measured: `${of(own, "longestGap").toFixed(2)} s`,
-            reference: `${other.name}: ${of(baseline, "longestGap").toFixed(2)} s`,
-            goal: "not checked",
-            met: true,
+            what: `${title}: failed requests in all upgrades`,
+            measured: failures(own),
+            reference: `${comparison.baselineName}: ${failures(baseline)}`,
+            goal: "0",
+            met: sum(own, "failed") === 0,
         },
-        ...membershipFigures(membership),
     ];
 }
 
-async function onBlankMachines(
-    { controllers, workers }: Layout,
-    image: string,
-    action: () => Promise<void>,
-): Promise<void> {
+async function onBlankMachines({ layout, boot }: BenchCluster, action: () => Promise<void>): Promise<void> {
+    const { controllers, workers } = layout;
     await destroyLab();
-    for (const machine of [...controllers, ...workers]) {
-        await bootMachine(machine);
-        await placeImage(machine, image);
-    }
+    for (const machine of [...controllers, ...workers]) await boot(machine);
     const balancers = await Promise.all(
         [6443, 9443].map((port) =>
             startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port }))),
@@ -99,14 +109,20 @@ async function onBlankMachines(
     await action().finally(() => Promise.all(balancers.map((balancer) => balancer.close())));
 }
 
-async function measure(installer: Installer, layout: Layout, from: K0sBinary, to: K0sBinary): Promise<Timings> {
-    const timed = async (what: "bootstrap" | "upgrade", k0s: K0sBinary): Promise<number> => {
-        const seconds = await secondsOf(() => installer[what](k0s).then(() => untilAllReady(layout, k0s)));
-        console.error(`${installer.name}: ${what} took ${seconds.toFixed(1)} s`);
-        return seconds;
-    };
+async function measure(installer: Installer, cluster: BenchCluster, from: Release, to: Release): Promise<Outcome> {
+    const { controllers, workers } = cluster.layout;
+    const timed = (what: "bootstrap" | "upgrade", release: Release): Promise<number> =>
+        secondsOf(() => installer[what](release).then(() => untilAllReady(cluster, release.k0s)));
     const bootstrap = await timed("bootstrap", from);
-    const writer = await Writer.start(c1, () => layout.controllers);
-    const upgrade = await timed("upgrade", to).finally(() => writer.stop());
-    return { bootstrap, upgrade, longestGap: writer.written.longestGap };
+    if (cluster.servesClients) await Clients.start(c1, workers);
+    const clients = new ClientLogs(cluster.servesClients ? workers : []);
+    const writer = await Writer.start(c1, () => controllers);
+    const upgrade = await timed("upgrade", to).finally(() => Promise.all([writer.stop(), clients.stop()]));
+    const { writes, refusedByAll, longestGap } = writer.written;
+    const sent = await clients.requests();
+    const requests = writes + refusedByAll + sent.length;
+    const failed = refusedByAll + sent.filter(({ isServed }) => !isServed).length;
+    const outcome = { bootstrap, upgrade, longestGap, requests, failed };
+    console.error(`${installer.name}: ${JSON.stringify(outcome)}`);
+    return outcome;
 }

@@ -13,21 +13,21 @@ import {
     labKey,
     type Machine,
     machineAt,
+    makeImage,
     on,
+    placeImage,
     startFirstController,
     WORKER_FLAGS,
 } from "../lab/machines";
 import { Other } from "./process";
 import type { Made, Provider, Wanted } from "./provider";
-import { type Figure, ratio } from "./table";
+import { type Figure, median, ratio } from "./table";
 
 const run = promisify(execFile);
 
 /** Names of their own: another lab may run beside this one. */
-const [c1, c2, c3] = [machineAt("bench-c1", 31), machineAt("bench-c2", 32), machineAt("bench-c3", 33)];
+const [c1, c2] = [machineAt("bench-c1", 31), machineAt("bench-c2", 32)];
 const w1 = machineAt("bench-w1", 41);
-/** Joins and leaves by hand. k0s takes up to a minute for the leave of a controller whose name left shortly before. */
-const once = machineAt("bench-once", 34);
 
 /** How many times faster than k0sctl's dry run: in a process that has looked before, and in a new one, with all but the SDK. */
 const WARM_GOAL = 4;
@@ -38,34 +38,56 @@ const JOIN_GOAL = 1.15;
 const LEAVE_GOAL = 0.5;
 const ROUNDS = 8;
 
-/** Three controllers and a worker on machines of test/world/lab. `k0s`, `k0sctl`: paths of the programs. */
-export async function realHosts(k0s: string, k0sctl: string | undefined): Promise<Figure[]> {
+/**
+ * Two controllers and a worker on machines of test/world/lab. In each run, a third controller joins manually and then through the
+ * provider. `k0s`, `k0sctl`: paths of the programs.
+ */
+export async function realHosts(k0s: string, k0sctl: string | undefined, runs: number): Promise<Figure[]> {
     await destroyLab();
+    const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
+    const provider = new Other<Provider>("provider.js");
     try {
-        for (const machine of [c1, c2, c3, w1, once]) await bootMachine(machine);
+        const image = join(folder, "image.tar");
+        await makeImage(image);
+        const boot = async (machine: Machine): Promise<Machine> => {
+            await bootMachine(machine);
+            await placeImage(machine, image);
+            return machine;
+        };
+        for (const machine of [c1, c2, w1]) await boot(machine);
         await startFirstController(c1);
-        const byHand = await timeByHand(once, k0s);
-        await destroyMachine(once);
         const privateKey = await labKey();
-        const provider = new Other<Provider>("provider.js");
         const create = async (machine: Machine): Promise<{ readonly made: Made; readonly seconds: number }> => {
             const { made, cost } = await provider.ask("create", [wanted(machine, privateKey)]);
             return { made: made[0] as Made, seconds: cost.seconds };
         };
-        const [first, second, worker] = [await create(c1), await create(c2), await create(w1)];
-        const third = await create(c3);
-        const nodes = [first, second, third, worker].map(({ made }) => made);
-        const reading = await readAll(provider, nodes, k0sctl, privateKey);
-        const { seconds: leaving } = await provider.ask("remove", third.made);
-        provider.end();
-        const manual = { baseline: byHand, baselineName: "copying k0s and joining manually", unit: "s" };
+        const nodes: Made[] = [];
+        for (const machine of [c1, c2, w1]) nodes.push((await create(machine)).made);
+        const [byHand, joining, leaving, reading]: [number[], number[], number[], Figure[]] = [[], [], [], []];
+        for (let index = 0; index < runs; index += 1) {
+            // New names each time: k0s takes up to a minute for the leave of a controller whose name left shortly before.
+            const other = await boot(machineAt(`bench-m${index}`, 50 + index));
+            byHand.push(await timeByHand(other, k0s));
+            await destroyMachine(other);
+            const third = await boot(machineAt(`bench-p${index}`, 150 + index));
+            const { made, seconds } = await create(third);
+            joining.push(seconds);
+            if (index === runs - 1)
+                reading.push(...(await readAll(provider, [...nodes, made], [c1, c2, third, w1], k0sctl)));
+            leaving.push((await provider.ask("remove", made)).seconds);
+            await destroyMachine(third);
+        }
+        console.error(JSON.stringify({ byHand, joining, leaving }));
+        const manual = { baseline: median(byHand), baselineName: "copying k0s and joining manually", unit: "s" };
         return [
             ...reading,
-            ratio("a controller joins (real)", { ...manual, own: third.seconds, goal: JOIN_GOAL }),
-            ratio("a controller leaves (real)", { ...manual, own: leaving, goal: LEAVE_GOAL }),
+            ratio("a controller joins (real)", { ...manual, own: median(joining), goal: JOIN_GOAL }),
+            ratio("a controller leaves (real)", { ...manual, own: median(leaving), goal: LEAVE_GOAL }),
         ];
     } finally {
+        provider.end();
         await destroyLab();
+        await rm(folder, { recursive: true });
     }
 }
 
@@ -74,7 +96,7 @@ function wanted({ name, address: host }: Machine, privateKey: string): Wanted {
     const isWorker = name === w1.name;
     const program: Bag = {
         ...{ host, connection, owner: `organization/bench/real/${name}` },
-        cluster: { controllers: [c1, c2, c3].map(({ address }) => ({ host: address, connection })) },
+        cluster: { controllers: [c1, c2].map(({ address }) => ({ host: address, connection })) },
         preflight: { cgroupV2: false, minDiskMiB: false },
         installFlags: isWorker ? WORKER_FLAGS : CONTROLLER_FLAGS,
         // Workers reach the API through the controller that made their token: there is no balancer here.
@@ -99,8 +121,8 @@ async function timeByHand(machine: Machine, k0s: string): Promise<number> {
 async function readAll(
     warm: Other<Provider>,
     nodes: readonly Made[],
+    machines: readonly Machine[],
     k0sctl: string | undefined,
-    privateKey: string,
 ): Promise<Figure[]> {
     const [own, started, sdk, dry]: [number[], number[], number[], number[]] = [[], [], [], []];
     for (let round = 0; round < ROUNDS; round += 1) {
@@ -113,7 +135,7 @@ async function readAll(
         started.push(seconds - ofSdk);
         sdk.push(ofSdk);
         fresh.end();
-        if (k0sctl !== undefined) dry.push(await dryRun(k0sctl, privateKey));
+        if (k0sctl !== undefined) dry.push(await dryRun(k0sctl, machines));
     }
     // Without k0sctl there is nothing to hold it against.
     const reference = k0sctl === undefined ? undefined : Math.min(...dry);
@@ -135,13 +157,13 @@ async function readAll(
     ];
 }
 
-async function dryRun(k0sctl: string, privateKey: string): Promise<number> {
+async function dryRun(k0sctl: string, machines: readonly Machine[]): Promise<number> {
     const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
     try {
         const keyPath = join(folder, "key");
-        await writeFile(keyPath, privateKey, { mode: 0o600 });
+        await writeFile(keyPath, await labKey(), { mode: 0o600 });
         const version = (await on(c1, "k0s version")).trim();
-        const hosts = [c1, c2, c3, w1].map(({ name, address }) => ({
+        const hosts = machines.map(({ name, address }) => ({
             role: name === w1.name ? "worker" : "controller+worker",
             ssh: { address, user: "root", port: 22, keyPath },
         }));

@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
 import { copyProgram } from "./copying";
 import { readHostsFiles } from "./hosts-file";
+import { previewPool } from "./large-preview";
 import { adoptNodes, readNodes } from "./nodes";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
@@ -25,15 +26,17 @@ interface Options {
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
     preview: async () => [...callsOfPreview(), await startOfPreview()],
+    pool: (options) => atEachSize(options, [500], (size) => previewPool(size, options.runs)),
     refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
     adopt: (options) => atEachSize(options, [300], adoptNodes),
     copy: copyProgram,
     dead: replaceDeadController,
     files: async () => readHostsFiles(),
-    lifecycle: ({ runs }) => bootstrapAndUpgrade(runs),
-    real: async () => {
+    lifecycle: ({ runs }) => bootstrapAndUpgrade("minimal", runs),
+    default: ({ runs }) => bootstrapAndUpgrade("default", runs),
+    real: async ({ runs }) => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
-        if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY);
+        if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY, runs);
         console.log("real hosts are not measured: K0S_BINARY is not set");
         return [];
     },

@@ -17,15 +17,20 @@ export class ClientLogs {
         this.collecting = this.keepCollecting();
     }
 
-    /** Asserts that some client was running at all times, and that no request has failed. */
-    async assertServed(): Promise<void> {
+    async requests(): Promise<{ readonly time: number; readonly isServed: boolean; readonly line: string }[]> {
         await this.collect();
         const lines = [...[...this.logs.values()].join("\n").matchAll(/^(\S+) stdout F (.*)$/gm)];
-        const failed = lines.filter(([, , response]) => response !== "hello").map(([line]) => line);
-        console.log(`lab: ${this.logs.size} clients made ${lines.length} requests: ${failed.length} failed`);
+        return lines.map(([line, time = "", body]) => ({ time: Date.parse(time), isServed: body === "hello", line }));
+    }
+
+    /** Asserts that some client was running at all times, and that no request has failed. */
+    async assertServed(): Promise<void> {
+        const requests = await this.requests();
+        const failed = requests.filter(({ isServed }) => !isServed).map(({ line }) => line);
+        console.log(`lab: ${this.logs.size} clients made ${requests.length} requests: ${failed.length} failed`);
         assert.deepEqual(failed, []);
-        assert.notEqual(lines.length, 0);
-        const times = [...lines.map(([, time = ""]) => Date.parse(time)), Date.now()].sort((a, b) => a - b);
+        assert.notEqual(requests.length, 0);
+        const times = [...requests.map(({ time }) => time), Date.now()].sort((a, b) => a - b);
         const silence = Math.max(...times.slice(1).map((time, index) => time - (times[index] ?? time))) / 1000;
         assert.ok(silence < SILENCE_SECONDS, `no client was running for ${silence} s`);
     }

@@ -2,14 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
-import {
-    addMachine,
-    type DefaultCluster,
-    defaultProgram,
-    describeOnDefaultCluster,
-    releaseOf,
-    timed,
-} from "./default-cluster";
+import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
 import { binaryIn } from "./from-blank";
 import { c1, c2, c3, c4, c5, destroyMachine, machineAt, on, w1 } from "./machines";
 

@@ -2,7 +2,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { after, before } from "mocha";
 import {
     type FileArgs,
     type K0sConfig,
@@ -13,11 +12,13 @@ import {
 } from "pulumi-mke";
 import { parseDocument } from "yaml";
 import type { K0sBinary } from "./from-blank";
-import { describeOnOwnLab, type Lab } from "./lab";
 import * as machines from "./machines";
-import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, w1, WORKER_FLAGS } from "./machines";
+import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, WORKER_FLAGS } from "./machines";
 
 const BUNDLES = join(LAB_DIR, "bundles");
+
+/** Of the controllers. */
+export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];
 
 /** The patch in docs/guides/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
 const GRACEFUL_COREDNS = {
@@ -44,30 +45,13 @@ export interface DefaultCluster {
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
 
-/** Scenes on blank machines: the controllers and w1. They require KUBE_ROUTER_BINARY. */
-export function describeOnDefaultCluster(
-    title: string,
-    controllers: readonly Machine[],
-    scenes: (lab: () => Lab) => void,
-): void {
-    if (process.env["KUBE_ROUTER_BINARY"] === undefined) {
-        console.log(`lab: skipped "${title}", KUBE_ROUTER_BINARY is not set`);
-        return;
-    }
-    describeOnOwnLab(title, { controllers, bootstrap: false, external: false, image: false }, (lab) => {
-        before("prepares the machines", () => Promise.all([...controllers, w1].map(prepare)));
-        after("deletes the image bundles", () => rm(BUNDLES, { recursive: true, force: true }));
-        scenes(lab);
-    });
-}
-
 export async function addMachine(machine: Machine): Promise<void> {
     await machines.bootMachine(machine);
     await prepare(machine);
 }
 
 /** With the lab's own CNI configuration, Nodes would be Ready before kube-router runs. No DNS query leaves the lab. */
-async function prepare(machine: Machine): Promise<void> {
+export async function prepare(machine: Machine): Promise<void> {
     await on(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
     await on(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
 }
@@ -77,6 +61,10 @@ export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<R
     const source = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
     await machines.makeBundle(k0s.localPath, source, omitted);
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
+}
+
+export function removeBundles(): Promise<void> {
+    return rm(BUNDLES, { recursive: true, force: true });
 }
 
 export function defaultProgram({ controllers, workers, release, ...overrides }: DefaultCluster): PulumiFn {
@@ -92,7 +80,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
             hosts: Object.fromEntries(controllers.map(({ address }, index) => [`n${index + 1}`, address])),
             bootstrap: true,
             k0sConfig: await defaultConfig(),
-            installFlags: [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"],
+            installFlags: DEFAULT_FLAGS,
             ...overrides.controlPlane,
         });
         const { drift } = new MkeWorkerPool("pool", {
@@ -108,7 +96,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 }
 
 /** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, the host's conntrack limit stays, and CoreDNS exits gracefully. */
-async function defaultConfig(): Promise<K0sConfig> {
+export async function defaultConfig(): Promise<K0sConfig> {
     const config = parseDocument(await machines.textOf("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);

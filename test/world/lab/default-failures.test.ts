@@ -1,14 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, eventually } from "./checks";
-import {
-    addMachine,
-    type DefaultCluster,
-    defaultProgram,
-    describeOnDefaultCluster,
-    releaseOf,
-    timed,
-} from "./default-cluster";
+import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
 import { binaryIn } from "./from-blank";
 import { readyNodes } from "./inspect";
 import { c1, type Machine, machineAt, on, w1 } from "./machines";

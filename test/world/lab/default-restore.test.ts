@@ -6,14 +6,8 @@ import { pulumiMke } from "../../cli/command";
 import { temporaryFolder } from "../support/program";
 import { assertCluster, eventually } from "./checks";
 import { Clients } from "./client";
-import {
-    addMachine,
-    type DefaultCluster,
-    defaultProgram,
-    describeOnDefaultCluster,
-    releaseOf,
-    timed,
-} from "./default-cluster";
+import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
 import { binaryIn } from "./from-blank";
 import { clusterIdSeenFrom } from "./inspect";
 import { c1, c2, c3, c4, c5, destroyMachine, type Machine, machineAt, on, w1 } from "./machines";

@@ -4,14 +4,8 @@ import { endNow } from "../support/engine-processes";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
-import {
-    addMachine,
-    type DefaultCluster,
-    defaultProgram,
-    describeOnDefaultCluster,
-    releaseOf,
-    timed,
-} from "./default-cluster";
+import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
 import { Firmware } from "./firmware";
 import { binaryIn } from "./from-blank";
 import { c1, c2, c3, type Machine, machineAt, on, w1 } from "./machines";

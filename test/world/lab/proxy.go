@@ -2,11 +2,13 @@
 package main
 
 import (
+	"context"
 	"io"
 	"log"
 	"net"
 	"os"
 	"regexp"
+	"syscall"
 	"time"
 )
 
@@ -41,8 +43,16 @@ func forward(client net.Conn) {
 	}
 }
 
+// SO_REUSEPORT on Linux. Envoy sets it, so it starts while the balancer that it replaces still listens.
+const reusePort = 15
+
+func sharePort(_, _ string, socket syscall.RawConn) error {
+	return socket.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, reusePort, 1) })
+}
+
 func main() {
-	listener, err := net.Listen("tcp", endpoints("envoy.yaml")[0])
+	config := net.ListenConfig{Control: sharePort}
+	listener, err := config.Listen(context.Background(), "tcp", endpoints("envoy.yaml")[0])
 	for err == nil {
 		var client net.Conn
 		if client, err = listener.Accept(); err == nil {

@@ -13,6 +13,8 @@ export interface Written {
     readonly writes: number;
     /** Attempts that an API server did not accept. */
     readonly failures: number;
+    /** Writes that every API server failed in turn. */
+    readonly refusedByAll: number;
     /** Longest time between two writes that succeeded, in seconds. */
     readonly longestGap: number;
 }
@@ -28,6 +30,7 @@ export class Writer {
     private turn = 0;
     private writes = 0;
     private failures = 0;
+    private refusedByAll = 0;
     private longestGap = 0;
     private readonly running: Promise<void>;
 
@@ -53,8 +56,8 @@ export class Writer {
     }
 
     get written(): Written {
-        const { writes, failures, longestGap } = this;
-        return { writes, failures, longestGap };
+        const { writes, failures, refusedByAll, longestGap } = this;
+        return { writes, failures, refusedByAll, longestGap };
     }
 
     async stop(): Promise<void> {
@@ -65,6 +68,7 @@ export class Writer {
 
     private async run(): Promise<void> {
         let before = performance.now();
+        let failedInRow = 0;
         const takeGap = (): void => {
             const now = performance.now();
             this.longestGap = Math.max(this.longestGap, (now - before) / 1000);
@@ -73,10 +77,13 @@ export class Writer {
         while (!this.stopped) {
             if (await this.write()) {
                 this.writes += 1;
+                failedInRow = 0;
                 takeGap();
             } else {
                 this.failures += 1;
                 this.turn += 1;
+                failedInRow += 1;
+                if (failedInRow % this.servers().length === 0) this.refusedByAll += 1;
             }
             await sleep(this.pause);
         }
