@@ -1,6 +1,6 @@
 // What the compiler does not do: provider/**/*.sh goes to dist/ at the same relative place (or to another directory, named as
 // first argument), client-node's code into the module that names it, and what editors know of `hosts.yaml` into a file.
-import { chmodSync, cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,18 +9,23 @@ import { bundle } from "./bundle.mjs";
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const target = process.argv[2] ?? join(root, "dist");
 
+/** Leaves an unchanged file alone: every test command builds first, and another one may be reading it. */
+function update(path, content) {
+    if (existsSync(path) && readFileSync(path, "utf8") === content) return;
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, content);
+}
+
 for (const entry of readdirSync(join(root, "provider"), { recursive: true, withFileTypes: true })) {
     if (!entry.isFile() || !entry.name.endsWith(".sh")) continue;
     const source = join(entry.parentPath ?? entry.path, entry.name);
-    const copy = join(target, source.slice(root.length));
-    mkdirSync(dirname(copy), { recursive: true });
-    cpSync(source, copy);
+    update(join(target, source.slice(root.length)), readFileSync(source, "utf8"));
 }
 
 await bundle(root, target);
 
 const { hostsSchema } = createRequire(import.meta.url)(join(target, "provider/hosts-file/index.js"));
-writeFileSync(join(target, "hosts.schema.json"), JSON.stringify(hostsSchema()));
+update(join(target, "hosts.schema.json"), JSON.stringify(hostsSchema()));
 
 // npm makes the command line executable only where it installs the package.
 chmodSync(join(target, "cli/main.js"), 0o755);

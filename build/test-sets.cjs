@@ -55,17 +55,26 @@ function allTests() {
         .sort((one, other) => rank(one) - rank(other) || one.localeCompare(other));
 }
 
-/** All files of ours that this one loads, itself among them. */
-function loadedBy(file, seen = new Set()) {
-    if (seen.has(file)) return seen;
-    seen.add(file);
-    for (const [, path] of readFileSync(file, "utf8").matchAll(/\brequire\("(\.[^"]+)"\)/g)) {
-        const start = resolve(dirname(file), path);
-        const found = [start, `${start}.js`, join(start, "index.js")].find(
-            (one) => one.endsWith(".js") && existsSync(one),
-        );
-        if (found !== undefined) loadedBy(found, seen);
+const sources = new Map();
+
+/** Whether a file mentions long tests, and the files of ours that it requires. */
+function sourceOf(file) {
+    if (!sources.has(file)) {
+        const text = readFileSync(file, "utf8");
+        const required = [...text.matchAll(/\brequire\("(\.[^"]+)"\)/g)].flatMap(([, path]) => {
+            const start = resolve(dirname(file), path);
+            const candidates = [start, `${start}.js`, join(start, "index.js")];
+            return candidates.find((one) => one.endsWith(".js") && existsSync(one)) ?? [];
+        });
+        sources.set(file, { mentionsLong: text.includes(LONG), required });
     }
+    return sources.get(file);
+}
+
+/** All files of ours that this one loads, itself among them. */
+function loadedBy(file) {
+    const seen = new Set([file]);
+    for (const one of seen) for (const required of sourceOf(one).required) seen.add(required);
     return seen;
 }
 
@@ -76,7 +85,7 @@ function isFast(name) {
 
 /** The names of tests may be in the files of cases that this one loads. */
 function hasLong(name) {
-    return [...loadedBy(fileOf(name))].some((file) => readFileSync(file, "utf8").includes(LONG));
+    return [...loadedBy(fileOf(name))].some((file) => sourceOf(file).mentionsLong);
 }
 
 /** The commit selects where the other files start, so that a slow machine does not always skip the same ones. */
