@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { Document } from "yaml";
+import { startBalancer } from "../lab/balancer";
 import {
     addMachine,
     DEFAULT_FLAGS,
@@ -17,6 +18,8 @@ import {
     c2,
     c3,
     CONTROLLER_FLAGS,
+    destroyLab,
+    GATEWAY,
     type Machine,
     machineAt,
     makeImage,
@@ -75,4 +78,16 @@ export async function defaultCluster(): Promise<BenchCluster> {
         podsPerNode: ["nllb", "kube-proxy", "kube-router", "konnectivity-agent"].length,
         servesClients: true,
     };
+}
+
+export async function onBlankMachines<T>({ layout, boot }: BenchCluster, action: () => Promise<T>): Promise<T> {
+    const { controllers, workers } = layout;
+    await destroyLab();
+    for (const machine of [...controllers, ...workers]) await boot(machine);
+    const balancers = await Promise.all(
+        [6443, 9443].map((port) =>
+            startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port }))),
+        ),
+    );
+    return action().finally(() => Promise.all(balancers.map((balancer) => balancer.close())));
 }

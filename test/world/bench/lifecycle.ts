@@ -2,16 +2,15 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
-import { startBalancer } from "../lab/balancer";
 import { Clients } from "../lab/client";
 import { ClientLogs } from "../lab/client-logs";
 import { type Release, removeBundles } from "../lab/default-cluster";
 import { binaryIn } from "../lab/from-blank";
-import { c1, destroyLab, GATEWAY } from "../lab/machines";
+import { c1, destroyLab } from "../lab/machines";
 import { Writer } from "../lab/writer";
 import { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
-import { type BenchCluster, defaultCluster, minimalCluster } from "./clusters";
+import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines } from "./clusters";
 import { type Installer, untilAllReady, withK0sctl, withPulumi, withScript } from "./installers";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { type Figure, median, ratio, secondsOf } from "./table";
@@ -48,7 +47,7 @@ export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: num
         const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
         for (let run = 0; run < runs; run += 1) {
             await rm(join(folder, "known_hosts"), { force: true });
-            await onBlankMachines(cluster, async () => void baseline.push(await measure(other, cluster, ...releases)));
+            baseline.push(await onBlankMachines(cluster, () => measure(other, cluster, ...releases)));
             const engine = await Engine.start(cli, { name: "bench", show: (text) => process.stderr.write(text) });
             await onBlankMachines(cluster, async () => {
                 own.push(await measure(withPulumi(cluster, engine), cluster, ...releases));
@@ -95,18 +94,6 @@ function figuresOf(
             met: sum(own, "failed") === 0,
         },
     ];
-}
-
-async function onBlankMachines({ layout, boot }: BenchCluster, action: () => Promise<void>): Promise<void> {
-    const { controllers, workers } = layout;
-    await destroyLab();
-    for (const machine of [...controllers, ...workers]) await boot(machine);
-    const balancers = await Promise.all(
-        [6443, 9443].map((port) =>
-            startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port }))),
-        ),
-    );
-    await action().finally(() => Promise.all(balancers.map((balancer) => balancer.close())));
 }
 
 async function measure(installer: Installer, cluster: BenchCluster, from: Release, to: Release): Promise<Outcome> {

@@ -36,7 +36,10 @@ class Trivial extends pulumi.dynamic.Resource {}
 
 function programOf({ kind, controllers, hosts }: Stack): PulumiFn {
     return async () => {
-        if (kind === "trivial") return hosts.forEach(({ host }) => new Trivial(TRIVIAL, host, { host }));
+        if (kind === "trivial") {
+            for (const { host } of hosts) new Trivial(TRIVIAL, host, { host });
+            return;
+        }
         const { MkeWorkerPool } = await import("pulumi-mke");
         const byKey = Object.fromEntries(hosts.map((machine, index) => [`w${index + 1}`, machine]));
         new MkeWorkerPool("pool", { cluster: { controllers: [...controllers] }, hosts: byKey });

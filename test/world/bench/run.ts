@@ -8,6 +8,7 @@ import { copyProgram } from "./copying";
 import { readHostsFiles } from "./hosts-file";
 import { previewPool } from "./large-preview";
 import { adoptNodes, readNodes } from "./nodes";
+import { overlaps } from "./overlap";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
 import { type Figure, tableOf } from "./table";
@@ -34,6 +35,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     files: async () => readHostsFiles(),
     lifecycle: ({ runs }) => bootstrapAndUpgrade("minimal", runs),
     default: ({ runs }) => bootstrapAndUpgrade("default", runs),
+    overlap: ({ runs }) => overlaps(runs),
     real: async ({ runs }) => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
         if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY, runs);
