@@ -15,7 +15,7 @@ import { Deadline } from "../../../provider/basics/deadline";
         const env = { ...process.env, ...values };
         return { exitCode: 0, stdout: execFileSync("/bin/sh", ["-eu"], { input: programBody(name), env }), stderr: "" };
     };
-    const host = new UnboundSshHost("10.0.0.1", undefined as unknown as SshEndpoint, { run } as RootShell);
+    const host = new UnboundSshHost("10.0.0.1", undefined as unknown as SshEndpoint, { run } as unknown as RootShell);
     const inodesOn = async (port: number) =>
         (await host.listeners(Deadline.afterSeconds(30))).filter((one) => one.port === port).map(({ inode }) => inode);
 

@@ -12,6 +12,7 @@ const READS: ReadonlySet<string> = new Set([
     "journal",
     "k0s-version",
     "list-files",
+    "list-listeners",
 ]);
 
 /** What a client did since that event: commands that write, files sent or fetched, changes through the API and in etcd. */
