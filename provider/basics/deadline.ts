@@ -102,6 +102,21 @@ export function pollInterval(
     return Math.min(Math.max(interval, waited / 20, lastPoll), maxInterval);
 }
 
+/** Limits an action within a polling loop: a call does nothing until a pause has passed since the last run. The pauses grow with the wait. */
+export function throttled(
+    pauses: { readonly interval: number; readonly maxInterval: number },
+    action: () => Promise<void>,
+): () => Promise<void> {
+    const started = performance.now();
+    let due = started + pauses.interval;
+    return async () => {
+        if (performance.now() < due) return;
+        await action();
+        const now = performance.now();
+        due = now + pollInterval({ waited: now - started, lastPoll: 0 }, pauses);
+    };
+}
+
 /** What the last look that answered found, and how the last one after it failed. */
 interface LastSeen {
     readonly found?: string;

@@ -1,7 +1,7 @@
 /** Proves that a Node can give a new pod an address. k0s's own pods cannot show this, because they use the host's network. */
 import { randomBytes } from "node:crypto";
 import { KubeError } from "../../adapters/kube/errors";
-import { type Look, pollInterval, waitFor } from "../../basics/deadline";
+import { type Look, throttled, waitFor } from "../../basics/deadline";
 import { CommandError, reasonOf, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { describeFault } from "../../decide/state/system-pods";
@@ -65,15 +65,11 @@ export async function probePodNetwork(host: NodeHost, node: NodeObject, wait: Po
 
 /** The kubelet syncs a pod as soon as it changes. That matters while a CNI pod is Ready but has not configured the node yet. */
 function sandboxRetries({ cluster: { kube } }: NodeHost, name: string): () => Promise<void> {
-    const started = performance.now();
-    let [due, attempt] = [started + RETRY_PAUSES.interval, 1];
-    return async () => {
-        const now = performance.now();
-        if (now < due) return;
-        due = now + pollInterval({ waited: now - started, lastPoll: 0 }, RETRY_PAUSES);
+    let attempt = 1;
+    return throttled(RETRY_PAUSES, async () => {
         attempt += 1;
         await optional(kube.system.annotatePod(name, { [ATTEMPT_ANNOTATION]: String(attempt) }));
-    };
+    });
 }
 
 /** For a Node that is not required to pass: returns why it did not. */

@@ -1,4 +1,4 @@
-import { Deadline, type Look, pollInterval, waitFor, type WaitOptions } from "../../basics/deadline";
+import { Deadline, type Look, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { findingsIn } from "../../decide/host/k0s-log";
@@ -33,8 +33,9 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
     const { stage, deadline } = wait;
     const { inputs, target } = operation;
     let cause: Cause | undefined;
-    const started = performance.now();
-    let due = started + PAUSES.interval;
+    const updateCause = throttled(PAUSES, async () => {
+        cause = await findCause(operation, pods, cause);
+    });
     const withCause = (text: string, summary = cause?.summary): string =>
         summary === undefined ? text : `${text}; ${redactedLine(summary, inputs)}`;
     const explanation = (): { readonly output: string | undefined; readonly advice: string | undefined } => ({
@@ -45,11 +46,7 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
         advice: cause?.advice === undefined ? advice?.() : `${cause.advice} ${retry}`,
     });
     const look = async (): Promise<Look<T>> => {
-        if (performance.now() >= due) {
-            cause = await findCause(operation, pods, cause);
-            const now = performance.now();
-            due = now + pollInterval({ waited: now - started, lastPoll: 0 }, PAUSES);
-        }
+        await updateCause();
         const found = await wait.look();
         if ("done" in found || cause?.isPermanent !== true) return found;
         throw new CommandError({
