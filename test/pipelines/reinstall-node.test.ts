@@ -104,7 +104,7 @@ describe("a restart of a worker with other settings", () => {
             target: target(isNew),
             kube: {
                 lease: renewedWhile(
-                    async () => (await world.operation.target.reach("", 0, Deadline.afterSeconds(1))) === "open",
+                    async () => (await world.operation.target.listeners(Deadline.afterSeconds(1))).length > 0,
                 ),
             },
         });
@@ -124,7 +124,7 @@ describe("a restart of a worker with other settings", () => {
             serviceState: async () => ({ active: "failed", sub: "failed", restarts: 3 }),
         }));
         assert.match(await failure(silent), /k0s does not stay up/);
-        const deaf = worker((isNew) => ({ reach: async () => (isNew() ? "refused" : "open") }));
+        const deaf = worker((isNew) => ({ listeners: async () => (isNew() ? [] : [{ port: 10250, inode: "1" }]) }));
         const said = await failure(deaf);
         assert.match(said, /nothing listens on port 10250/);
         assert.match(said, back);
@@ -156,7 +156,7 @@ describe("a restart of a worker with other settings", () => {
     });
 
     it("is told to be without either, where that does not come up", async () => {
-        const world = worker(() => ({ reach: async () => "refused" }));
+        const world = worker(() => ({ listeners: async () => [] }));
         assert.match(
             await failure(world),
             /restored, but k0s does not come up with them either: waiting for kubelet on/,
@@ -166,9 +166,9 @@ describe("a restart of a worker with other settings", () => {
 
     it("is not put back by who has lost the lock", async () => {
         const world: Scene = worker(() => ({
-            reach: async () => {
+            listeners: async () => {
                 world.loseLock();
-                return "refused";
+                return [];
             },
         }));
         assert.match(await failure(world), /could not be restored: holding the lock/);

@@ -1,9 +1,11 @@
+import { PORTS } from "../../adapters/k0s/paths";
 import type { Deadline, Look } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { hasRenewed, hasSettled } from "../../decide/state/kubelet-start";
-import type { KubeletStart } from "../../model/kubelet-start";
+import type { KubeletStart, Listener } from "../../model/kubelet-start";
 import { nodeNamed } from "../../model/named";
+import { BALANCER } from "../../model/system-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
@@ -12,7 +14,6 @@ import { tryBalancer } from "./balancer";
 import { type PodWait, waitsForPods } from "./node-host";
 
 const STAGE = "waiting for kubelet";
-const KUBELET_PORT = 10250;
 const RESTARTS_TO_GIVE_UP = 3;
 
 /** Call right after k0s was started: a worker's new kubelet renews its Lease seconds before k0s responds. */
@@ -50,9 +51,15 @@ export function mayBeStale({ progress: { kubeletStart } }: HostOperation): boole
 
 /** A new pod with an address and a request through the new balancer prove the kubelet. Without them, its next renewal has to. */
 export function confirmKubelet(operation: HostOperation, wait: PodWait, hasStartedPod: boolean): Promise<void> {
-    const isProven = async (): Promise<boolean> =>
-        hasStartedPod && (await tryBalancer(operation, wait.deadline)) !== "unproven";
-    return watchKubelet(operation, wait, isProven);
+    let isBalancerUnproven = false;
+    const isProven = async (): Promise<boolean> => {
+        if (!hasStartedPod) return false;
+        isBalancerUnproven = (await tryBalancer(operation, wait.deadline)) === "unproven";
+        return !isBalancerUnproven;
+    };
+    const alsoCheck = (): string =>
+        isBalancerUnproven ? ` and, if there is one, the pod kube-system/${BALANCER}-${operation.nodeName}` : "";
+    return watchKubelet(operation, wait, isProven, alsoCheck);
 }
 
 /** Waits until the kubelet has settled, or until there is enough other evidence. */
@@ -60,13 +67,14 @@ async function watchKubelet(
     operation: HostOperation,
     wait: PodWait,
     suffices: (start: KubeletStart) => boolean | Promise<boolean>,
+    alsoCheck = (): string => "",
 ): Promise<void> {
-    const { cluster, nodeName, progress, kind } = operation;
+    const { target, cluster, nodeName, progress, kind } = operation;
     const { stage: title, deadline } = wait;
     const look = async (): Promise<Look<true>> => {
         const node = await cluster.kube.node(nodeName);
-        const port = node?.kubeletPort ?? KUBELET_PORT;
-        const listens = await isListening(operation, port, deadline);
+        const port = node?.kubeletPort ?? PORTS.kubelet;
+        const listens = hasPort(await target.listeners(deadline), port);
         const renewTime = (await cluster.kube.lease(NODE_LEASES, nodeName))?.renewTime;
         const { before, sightings = [] } = progress.kubeletStart ?? {};
         const start = { before, sightings: [...sightings, { listens, renewTime }] };
@@ -78,24 +86,23 @@ async function watchKubelet(
         if (node === undefined) return { seen: `Node ${nodeName} is not registered` };
         return { seen: `the kubelet is running, but is not renewing the Lease of Node ${nodeName}` };
     };
-    const advice = (): string => `Check the journal of k0s${kind}, fix the cause, then run \`pulumi up\` again.`;
+    const advice = (): string =>
+        `Check the journal of k0s${kind}${alsoCheck()}, fix the cause, then run \`pulumi up\` again.`;
     await explainedWait<true>(operation, { ...wait, look, advice });
 }
 
 /** undefined if a kubelet is running, which may be the old one, or if the host or the API does not respond. */
 async function readWhileDown(operation: HostOperation, deadline: Deadline): Promise<KubeletStart["before"]> {
     const { target, cluster, clusterFacts, nodeName } = operation;
-    const port = nodeNamed(clusterFacts.nodes, nodeName)?.kubeletPort ?? KUBELET_PORT;
+    const port = nodeNamed(clusterFacts.nodes, nodeName)?.kubeletPort ?? PORTS.kubelet;
     const read = async (): Promise<KubeletStart["before"]> => {
         const listeners = await target.listeners(deadline);
-        if (listeners.some((listener) => listener.port === port)) return undefined;
+        if (hasPort(listeners, port)) return undefined;
         return { listeners, renewTime: (await cluster.kube.lease(NODE_LEASES, nodeName))?.renewTime };
     };
     return optional(read());
 }
 
-/** The kubelet's `--address` may bind a single address. */
-async function isListening({ target, peerAddress }: HostOperation, port: number, deadline: Deadline): Promise<boolean> {
-    const results = ["127.0.0.1", peerAddress].map((address) => target.reach(address, port, deadline));
-    return (await Promise.all(results)).includes("open");
+function hasPort(listeners: readonly Listener[], port: number): boolean {
+    return listeners.some((listener) => listener.port === port);
 }

@@ -107,6 +107,11 @@ describe("the evidence that a started kubelet works", () => {
         it(`is its next renewal if ${title}`, () => assert.rejects(restart(change, options), NOT_RENEWING));
     }
 
+    it("points to the balancer only if no request has passed it", async () => {
+        await assert.rejects(restart({ forwards: false }), /k0sworker and, .* pod kube-system\/nllb-w1, fix the cause/);
+        await assert.rejects(restart({ canProbe: false }), /journal of k0sworker, fix the cause/);
+    });
+
     it("is its next renewal if a pod was failing before, because no probe follows", async () => {
         const operation = worker();
         operation.progress.failingBefore = ["kube-proxy"];

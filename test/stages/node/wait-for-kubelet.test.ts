@@ -1,22 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
-import { address, cluster, node, workerHost } from "../../decide/build";
+import { cluster, node, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { within } from "../../world/support/outcome";
 
 describe("waiting for kubelet after a restart", () => {
-    /** The kubelet of w1 listens at one address, on the port that its Node names. Its Lease is renewed between any two polls. */
-    const worker = (listensAt: string | undefined, more: SceneOptions = {}): Scene =>
+    /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */
+    const worker = (listens: boolean, more: SceneOptions = {}): Scene =>
         scene({
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1", { kubeletPort: 10251 })] }),
-            target: {
-                reach: async (host, port) => (host === listensAt && port === 10251 ? "open" : "refused"),
-                listeners: async () => [{ port: 10251, inode: "1" }],
-            },
+            target: { listeners: async () => [{ port: listens ? 10251 : 10250, inode: "1" }] },
             ...more,
         });
     const polls = async ({ operation, calls }: Scene): Promise<number> => {
@@ -24,28 +21,29 @@ describe("waiting for kubelet after a restart", () => {
         return only(calls, "kube lease").length;
     };
 
-    it("needs one renewal from a kubelet that already listens, on all addresses or on its own (--address)", async () => {
-        assert.deepEqual([await polls(worker("127.0.0.1")), await polls(worker(address("w1")))], [2, 2]);
+    it("needs one renewal from a kubelet that already listens", async () => {
+        assert.equal(await polls(worker(true)), 2);
     });
 
     it("needs two renewals from a kubelet that was still starting", async () => {
-        assert.equal(await polls(worker(undefined)), 3);
+        // The first read is the one that is made while the kubelet is down.
+        assert.equal(await polls(worker(false)), 1 + 3);
     });
 
     it('accepts a NotReady Node whose Lease is renewed, as waitFor: "registered" requires', async () => {
         const notReady = cluster({ nodes: [node("w1", { kubeletPort: 10251, ready: false })] });
-        assert.equal(await polls(worker("127.0.0.1", { cluster: notReady, inputs: { waitFor: "registered" } })), 2);
+        assert.equal(await polls(worker(true, { cluster: notReady, inputs: { waitFor: "registered" } })), 2);
     });
 
     it("does not accept the Ready condition and the Lease of the old kubelet", async () => {
         const { lease } = scene().operation.held;
-        const { operation } = worker("127.0.0.1", { kube: { lease: async () => lease } });
+        const { operation } = worker(true, { kube: { lease: async () => lease } });
         await assert.rejects(waitForKubelet(within(operation, 0.3)), /is not renewing the Lease of Node w1/);
     });
 
     it("reports a kubelet that does not listen", async () => {
         await assert.rejects(
-            waitForKubelet(within(worker(undefined).operation, 0)),
+            waitForKubelet(within(worker(false).operation, 0)),
             /last seen: nothing listens on port 10251\n.*journal of k0sworker/,
         );
     });
