@@ -26,7 +26,7 @@ import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { checkVersions } from "../stages/checks/check-versions";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
-import type { HostOperation, Operation } from "../stages/operation";
+import type { Operation } from "../stages/operation";
 import { beforeRemoval, deregister, resetMachine, type WorkerRemoval } from "./remove-worker";
 import { concurrently, on, pipeline, step } from "./pipeline";
 import { drain } from "./drain";
@@ -34,10 +34,7 @@ import { releaseUpgradeRecord } from "../stages/upgrade/progress";
 
 /** What of a controller is left to remove: decided by the matrix, found in the facts. */
 export interface ControllerRemoval
-    extends WorkerRemoval, Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {
-    /** The caller runs `resetController` once it has released the control plane's lock. */
-    readonly resetsLater?: boolean;
-}
+    extends WorkerRemoval, Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {}
 
 /**
  * Drains a controller, removes it from etcd, deletes its objects and resets its host. The drain comes first because leaving etcd
@@ -121,18 +118,13 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, dra
         step(deleteControllerLeases, leaverOf(operation, removal)),
         on(host, [
             member && [step(proveLeft, member.id), step(deleteRenamed, member, object)],
-            removal.resetsLater !== true && step(resetController, steps),
+            () => operation.held.prove(),
+            removeEtcdMaintenance,
+            step(resetMachine, steps, () => proveLock(operation)),
+            tellEtcdLeftovers,
         ]),
     ];
 });
-
-/** Resets the host of a controller that has left etcd and is stopped. */
-export const resetController = pipeline((operation: HostOperation, steps: RemovePlan["steps"]) => [
-    () => operation.held.prove(),
-    removeEtcdMaintenance,
-    step(resetMachine, steps, () => proveLock(operation)),
-    tellEtcdLeftovers,
-]);
 
 /** If the matrix requires this wait and it fails, the removal fails with the host unchanged. */
 const waitUntilMarked = pipeline(

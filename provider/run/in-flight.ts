@@ -28,8 +28,6 @@ export interface TrackedNode {
     awaitsJoin?: boolean;
     /** The controller has joined etcd, and waits for its Node without the lock. */
     isStarting?: boolean;
-    /** The helper through which a removed controller holds its own lock while its host is reset. */
-    resetsThrough?: string;
 }
 
 const POLLING = { interval: 50, maxInterval: 500 };
@@ -46,21 +44,18 @@ export class InFlight {
         this.actions.set(node, action);
         try {
             const result = await run();
-            if (action === "remove" && isController(node)) this.noteRemoved(node.inputs.host);
+            const { host } = node.inputs;
+            if (action === "remove" && isController(node))
+                this.removals.set(normalAddress(host), this.timesRemoved(host) + 1);
             return result;
         } finally {
             this.actions.delete(node);
         }
     }
 
-    /** Operations that use this controller as their helper choose another one. */
-    noteRemoved(controller: string): void {
-        this.removals.set(normalAddress(controller), this.timesRemoved(controller) + 1);
-    }
-
     /**
      * Names of the operations that must finish before this one changes anything. A controller is removed or upgraded after the workers
-     * and resets that may be using it, and removed after the unhealthy members that block it. The last controller waits for every removal.
+     * that may be using it, and removed after the unhealthy members that block it. The last controller waits for every removal.
      * A restart that would stop etcd waits for the joins that avoid it. None of those waits for a controller in turn, so there is no deadlock.
      */
     ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
@@ -69,13 +64,9 @@ export class InFlight {
         const { clusterId } = node.state;
         const isAhead = (other: TrackedNode): boolean =>
             other !== node && (!isController(other) || (action === "remove" && isLastController));
-        const isItself = (host: string | undefined): boolean =>
-            host !== undefined && isSameHost(host, node.inputs.host);
         const users = [...this.actions.keys()].filter(
-            ({ helper, resetsThrough }) =>
-                (helper !== undefined && helper.clusterId === clusterId) ||
-                isItself(helper?.host) ||
-                isItself(resetsThrough),
+            ({ helper }) =>
+                helper !== undefined && (helper.clusterId === clusterId || isSameHost(helper.host, node.inputs.host)),
         );
         const names = [
             ...this.removalsIn(clusterId).filter(isAhead).map(nameOf),
@@ -136,12 +127,6 @@ export class InFlight {
     mayYieldLock(inputs: NodeInputs): boolean {
         const others = this.addedBeside(inputs);
         return others.some(({ state }) => state.memberId === undefined) && !others.some(({ isStarting }) => isStarting);
-    }
-
-    /** True if another controller is waiting to leave, and the helper stays for the time of the reset. */
-    mayResetLater(node: TrackedNode, helper: string): boolean {
-        const others = this.removalsIn(node.state.clusterId).filter((other) => other !== node && isController(other));
-        return others.some(({ progress }) => !progress.begun) && !this.isLeaving(helper);
     }
 
     /** Records that this machine is going to join. The first machine with an ID keeps the claim. */

@@ -12,7 +12,7 @@ import { controller, newRun } from "../world/support/provider";
 const NAMES = ["c2", "c3"];
 const IMAGES = "/var/lib/k0s/images";
 
-describe("work that does not hold the control plane's lock", function () {
+describe("what the control plane's lock covers", function () {
     this.timeout("2m");
     let world: World;
     afterEach(() => world.close());
@@ -105,27 +105,16 @@ describe("work that does not hold the control plane's lock", function () {
                 assert.deepEqual([files.exists("/var/lib/k0s/pki"), files.exists("/etc/pulumi-mke")], [false, false]);
         }
 
-        it("resets the first host under its own lock", async () => {
+        it("holds the control plane's lock until the host is reset", async () => {
             const removeBoth = await adopt();
-            const resets = watchLocks(isReset);
-            await removeBoth();
-            const [first = ""] = resets[0] ?? [];
-            assert.deepEqual(
-                resets.map(([, ...locks]) => locks),
-                [[`pulumi-mke-node-${first}`], [CONTROL_PLANE_LEASE]],
-            );
-            assertRemoved();
-            assert.deepEqual(NAMES.flatMap(locksOf), []);
-        });
-
-        it("keeps the control plane's lock for an afterRemove hook", async () => {
-            const removeBoth = await adopt({ hooks: { afterRemove: ["true"] } });
             const resets = watchLocks(isReset);
             await removeBoth();
             assert.deepEqual(
                 resets.sort(),
                 NAMES.map((name) => [name, CONTROL_PLANE_LEASE]),
             );
+            assertRemoved();
+            assert.deepEqual(NAMES.flatMap(locksOf), []);
         });
 
         it("finishes both removals after a kill during the reset", async () => {

@@ -80,7 +80,6 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
 
 function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
     const { run, state } = node;
-    let postponed: (() => Promise<void>) | undefined;
     return {
         action: "remove",
         plan: (facts) => planDelete(node, facts),
@@ -90,10 +89,9 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
-            await removeNode({ ...round, plan }, { postpone: (reset) => void (postponed = reset) });
+            await removeNode({ ...round, plan });
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
-        afterLock: () => postponed?.(),
         abandon: (refusal) => {
             const guard = refuseEndOfCluster(deleteInRun(run, state));
             if (guard !== undefined) throw refusedBy(guard, node.state.host);

@@ -50,7 +50,7 @@ export function inSlot<T>(
     });
 }
 
-export function lockRequest(session: Session, kind: LockKind): LockRequest {
+function lockRequest(session: Session, kind: LockKind): LockRequest {
     const { inputs, cluster, log } = session;
     return {
         ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperFacts.clusterId },
@@ -62,11 +62,7 @@ export function lockRequest(session: Session, kind: LockKind): LockRequest {
 }
 
 function lockOf({ role }: NodeInputs, node: string, machine = ""): OperationLock {
-    return role === "worker" ? nodeLock(node, machine) : { controlPlane: true, ...(machine !== "" && { machine }) };
-}
-
-export function nodeLock(node: string, machine: string): OperationLock {
-    return { node, ...(machine !== "" && { machine }) };
+    return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machine !== "" && { machine }) };
 }
 
 /** What an interrupted operation left in the lock. A worker's lock cannot be found until its name is known. */

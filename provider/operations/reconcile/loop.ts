@@ -93,7 +93,7 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
 
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;
-    const end = await underLock<T>(session, facts.nodeName, machineId, async (held) => {
+    return underLock<T>(session, facts.nodeName, machineId, async (held) => {
         const { facts, plan } = await gatherAndPlan(session, task, { held }, first.outlasted);
         if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
         if (isLeaveAlone(plan)) return leaveAlone<T>(plan, log);
@@ -107,8 +107,6 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
         await task.beforeRemovingDead?.({ session, facts, plan, held });
         return { removeFirst: dead.map((identity) => deadNodeOf(run, facts, identity)) };
     });
-    await task.afterLock?.();
-    return end;
 }
 
 /** The removal is an operation of its own, with its own lock. It is attempted once per host. */

@@ -32,7 +32,5 @@ export interface Task<P extends Plan, T> {
     /** Checks under the lock that must pass before dead nodes are removed for this task. */
     readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;
     readonly apply: (round: Round<P>) => Promise<T>;
-    /** Work that `apply` has left for after the release of the lock. The round's connections are still open. */
-    readonly afterLock?: () => Promise<void> | undefined;
     readonly abandon?: Abandon<T> | undefined;
 }

@@ -32,6 +32,23 @@ export function ratio(what: string, { own, baseline, baselineName, unit, goal }:
     };
 }
 
+/** `ratio` of the medians of one cost, in the provider's runs and in the baseline's. */
+export function medianRatio<Cost extends string>(
+    what: string,
+    cost: Cost,
+    runs: Readonly<Record<"own" | "baseline", readonly Readonly<Record<Cost, number>>[]>>,
+    comparison: Omit<Comparison, "own" | "baseline">,
+): Figure {
+    const of = (side: keyof typeof runs): number => median(runs[side].map((run) => run[cost]));
+    return ratio(what, { ...comparison, own: of("own"), baseline: of("baseline") });
+}
+
+/** The result of a part that cannot run on this machine. */
+export function notMeasured(what: string, needs: string): Figure[] {
+    console.log(`not measured: ${what}; needs ${needs}`);
+    return [];
+}
+
 export function median(values: readonly number[]): number {
     const sorted = values.toSorted((a, b) => a - b);
     return ((sorted[(sorted.length - 1) >> 1] ?? NaN) + (sorted[sorted.length >> 1] ?? NaN)) / 2;
