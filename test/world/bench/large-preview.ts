@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { findPulumi } from "../support/find-pulumi";
 import type { PreviewCost, Previewing, Stack } from "./previewing";
 import { Other } from "./process";
-import { type Figure, median, ratio } from "./table";
+import { type Figure, medianRatio, notMeasured } from "./table";
 import type { ClusterSize, World } from "./world";
 
 const GOAL = 2;
@@ -12,10 +12,7 @@ const GOAL = 2;
 /** `pulumi preview` of a pool of unchanged workers and of as many trivial dynamic resources, in turns. The median counts. */
 export async function previewPool(size: ClusterSize, runs: number): Promise<Figure[]> {
     const cli = findPulumi();
-    if (cli === undefined) {
-        console.log("the preview of a pool is not measured: it needs the Pulumi CLI");
-        return [];
-    }
+    if (cli === undefined) return notMeasured("the preview of a pool", "the Pulumi CLI");
     const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
     try {
         const [workers, trivial] = await deploy(cli, size, folder);
@@ -24,12 +21,10 @@ export async function previewPool(size: ClusterSize, runs: number): Promise<Figu
             baseline.push(await inNewProcess((process) => process.ask("preview", trivial)));
             own.push(await inNewProcess((process) => process.ask("preview", workers)));
         }
-        const figure = (name: string, what: keyof PreviewCost, unit: string): Figure =>
-            ratio(`preview of ${size.workers} unchanged workers: ${name}`, {
-                own: median(own.map((cost) => cost[what])),
-                baseline: median(baseline.map((cost) => cost[what])),
-                ...{ baselineName: "trivial dynamic resources", unit, goal: GOAL },
-            });
+        const title = `preview of ${size.workers} unchanged workers`;
+        const comparison = { baselineName: "trivial dynamic resources", goal: GOAL };
+        const figure = (name: string, cost: keyof PreviewCost, unit: string): Figure =>
+            medianRatio(`${title}: ${name}`, cost, { own, baseline }, { ...comparison, unit });
         return [figure("time", "seconds", "s"), figure("peak memory", "memory", "MiB")];
     } finally {
         await rm(folder, { recursive: true });
@@ -52,6 +47,5 @@ async function deploy(cli: string, size: ClusterSize, folder: string): Promise<r
 }
 
 function inNewProcess<T>(action: (process: Other<Previewing>) => Promise<T>): Promise<T> {
-    const process = new Other<Previewing>("previewing.js");
-    return action(process).finally(() => process.end());
+    return Other.using("previewing.js", action);
 }

@@ -13,7 +13,7 @@ import { findPulumi } from "../support/find-pulumi";
 import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines } from "./clusters";
 import { type Installer, untilAllReady, withK0sctl, withPulumi, withScript } from "./installers";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
-import { type Figure, median, ratio, secondsOf } from "./table";
+import { type Figure, medianRatio, notMeasured, secondsOf } from "./table";
 
 const K0SCTL_GOAL = 1;
 const SCRIPT_GOAL = 1.2;
@@ -32,10 +32,11 @@ interface Outcome {
 export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: number): Promise<Figure[]> {
     const [from, to, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
     const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: router } = process.env;
+    const part = `bootstrap and upgrade of the ${kind} cluster`;
     if (from === undefined || to === undefined || cli === undefined)
-        return notMeasured(kind, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
+        return notMeasured(part, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
     if (kind === "default" && (k0sctl === undefined || router === undefined))
-        return notMeasured(kind, "K0SCTL_BINARY and KUBE_ROUTER_BINARY");
+        return notMeasured(part, "K0SCTL_BINARY and KUBE_ROUTER_BINARY");
     // The table of stages needs every stage's line.
     process.env[LOG_VARIABLE] = "debug";
     const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
@@ -64,21 +65,14 @@ export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: num
     }
 }
 
-function notMeasured(kind: string, needs: string): Figure[] {
-    console.log(`bootstrap and upgrade of the ${kind} cluster are not measured: they need ${needs}`);
-    return [];
-}
-
 function figuresOf(
     { title }: BenchCluster,
     own: readonly Outcome[],
     baseline: readonly Outcome[],
     comparison: { readonly baselineName: string; readonly goal: number },
 ): Figure[] {
-    const seconds = (name: string, what: keyof Outcome): Figure => {
-        const of = (runs: readonly Outcome[]): number => median(runs.map((run) => run[what]));
-        return ratio(`${title}: ${name}`, { ...comparison, own: of(own), baseline: of(baseline), unit: "s" });
-    };
+    const seconds = (name: string, cost: keyof Outcome): Figure =>
+        medianRatio(`${title}: ${name}`, cost, { own, baseline }, { ...comparison, unit: "s" });
     const sum = (runs: readonly Outcome[], what: keyof Outcome): number =>
         runs.reduce((all, run) => all + run[what], 0);
     const failures = (runs: readonly Outcome[]): string => `${sum(runs, "failed")} of ${sum(runs, "requests")}`;
@@ -108,7 +102,9 @@ async function measure(installer: Installer, cluster: BenchCluster, from: Releas
     const { writes, refusedByAll, longestGap } = writer.written;
     const sent = await clients.requests();
     const requests = writes + refusedByAll + sent.length;
-    const failed = refusedByAll + sent.filter(({ isServed }) => !isServed).length;
+    const unserved = sent.filter(({ isServed }) => !isServed);
+    for (const { line } of unserved) console.error(`${installer.name}: failed request on ${line}`);
+    const failed = refusedByAll + unserved.length;
     const outcome = { bootstrap, upgrade, longestGap, requests, failed };
     console.error(`${installer.name}: ${JSON.stringify(outcome)}`);
     return outcome;

@@ -26,6 +26,12 @@ export class Other<S extends Services> {
         this.child.once("exit", () => this.fail());
     }
 
+    /** Starts a process for one action, and ends it afterwards. */
+    static using<S extends Services, T>(file: string, action: (other: Other<S>) => Promise<T>): Promise<T> {
+        const other = new Other<S>(file);
+        return action(other).finally(() => other.end());
+    }
+
     ask<N extends keyof S & string>(name: N, ...args: Parameters<S[N]>): Promise<Awaited<ReturnType<S[N]>>> {
         const id = this.waiting.size;
         return new Promise((resolve, reject) => {

@@ -2,6 +2,7 @@
 import { SDK_SECONDS } from "./sdk";
 import * as kinds from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
+import { LOG_VARIABLE, logInto } from "../../../provider/basics/log";
 import { forgetViews } from "../../../provider/cluster/shared-view";
 import type { Bag } from "../../../provider/model/bag";
 import type { NodeKind } from "../../../provider/model/inputs";
@@ -22,6 +23,8 @@ export interface Made {
 }
 
 export type Provider = typeof provider;
+
+let log = "";
 
 const provider = {
     /** `pulumi up`. */
@@ -47,6 +50,14 @@ const provider = {
         ),
 
     remove: ({ kind, id, outs }: Made): Promise<Cost> => costOf(() => kinds[kind].delete(id, outs)),
+
+    /** Keeps the line of every stage from now on. */
+    recordLog(): void {
+        process.env[LOG_VARIABLE] = "debug";
+        logInto({ write: (text) => (log += text) });
+    },
+
+    recordedLog: () => log,
 
     sdkSeconds: () => SDK_SECONDS,
 

@@ -21,6 +21,7 @@ import {
 } from "../lab/machines";
 import { Other } from "./process";
 import type { Made, Provider, Wanted } from "./provider";
+import { stageTable } from "./stages";
 import { type Figure, median, ratio } from "./table";
 
 const run = promisify(execFile);
@@ -45,7 +46,6 @@ const ROUNDS = 8;
 export async function realHosts(k0s: string, k0sctl: string | undefined, runs: number): Promise<Figure[]> {
     await destroyLab();
     const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
-    const provider = new Other<Provider>("provider.js");
     try {
         const image = join(folder, "image.tar");
         await makeImage(image);
@@ -57,10 +57,13 @@ export async function realHosts(k0s: string, k0sctl: string | undefined, runs: n
         for (const machine of [c1, c2, w1]) await boot(machine);
         await startFirstController(c1);
         const privateKey = await labKey();
-        const create = async (machine: Machine): Promise<{ readonly made: Made; readonly seconds: number }> => {
-            const { made, cost } = await provider.ask("create", [wanted(machine, privateKey)]);
-            return { made: made[0] as Made, seconds: cost.seconds };
-        };
+        const create = (machine: Machine): Promise<{ readonly made: Made; readonly seconds: number }> =>
+            inNewRun(async (provider) => {
+                await provider.ask("recordLog");
+                const { made, cost } = await provider.ask("create", [wanted(machine, privateKey)]);
+                console.log(`Seconds in each stage:\n${stageTable(await provider.ask("recordedLog"))}\n`);
+                return { made: made[0] as Made, seconds: cost.seconds };
+            });
         const nodes: Made[] = [];
         for (const machine of [c1, c2, w1]) nodes.push((await create(machine)).made);
         const [byHand, joining, leaving, reading]: [number[], number[], number[], Figure[]] = [[], [], [], []];
@@ -72,9 +75,10 @@ export async function realHosts(k0s: string, k0sctl: string | undefined, runs: n
             const third = await boot(machineAt(`bench-p${index}`, 150 + index));
             const { made, seconds } = await create(third);
             joining.push(seconds);
+            const all = [...nodes, made];
             if (index === runs - 1)
-                reading.push(...(await readAll(provider, [...nodes, made], [c1, c2, third, w1], k0sctl)));
-            leaving.push((await provider.ask("remove", made)).seconds);
+                reading.push(...(await inNewRun((warm) => readAll(warm, all, [c1, c2, third, w1], k0sctl))));
+            leaving.push((await inNewRun((provider) => provider.ask("remove", made))).seconds);
             await destroyMachine(third);
         }
         console.error(JSON.stringify({ byHand, joining, leaving }));
@@ -85,10 +89,14 @@ export async function realHosts(k0s: string, k0sctl: string | undefined, runs: n
             ratio("a controller leaves (real)", { ...manual, own: median(leaving), goal: LEAVE_GOAL }),
         ];
     } finally {
-        provider.end();
         await destroyLab();
         await rm(folder, { recursive: true });
     }
+}
+
+/** Each `pulumi up` has its own process. A shared one would remember the controllers of earlier runs, and wait for their machines. */
+function inNewRun<T>(action: (provider: Other<Provider>) => Promise<T>): Promise<T> {
+    return Other.using("provider.js", action);
 }
 
 function wanted({ name, address: host }: Machine, privateKey: string): Wanted {

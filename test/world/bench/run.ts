@@ -11,7 +11,7 @@ import { adoptNodes, readNodes } from "./nodes";
 import { overlaps } from "./overlap";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
-import { type Figure, tableOf } from "./table";
+import { type Figure, notMeasured, tableOf } from "./table";
 import type { ClusterSize } from "./world";
 import { replaceDeadController } from "./dead-controller";
 import { bootstrapAndUpgrade } from "./lifecycle";
@@ -38,9 +38,8 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     overlap: ({ runs }) => overlaps(runs),
     real: async ({ runs }) => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
-        if (K0S_BINARY !== undefined) return realHosts(K0S_BINARY, K0SCTL_BINARY, runs);
-        console.log("real hosts are not measured: K0S_BINARY is not set");
-        return [];
+        if (K0S_BINARY === undefined) return notMeasured("real hosts", "K0S_BINARY");
+        return realHosts(K0S_BINARY, K0SCTL_BINARY, runs);
     },
 };
 

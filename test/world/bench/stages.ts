@@ -1,7 +1,7 @@
 import { markdownTable } from "./table";
 
-/** A stage's last line, as the diagnostics at the end of `pulumi up` show it. */
-const STAGE_END = /^ {4}(?<node>\S+): (?<stage>.+?) … (?:.* )?after (?<seconds>[\d.]+) s$/gm;
+/** A stage's last line, as the provider logs it or, indented, as the diagnostics at the end of `pulumi up` show it. */
+const STAGE_END = /^ *(?<node>\S+): (?<stage>.+?) … (?:.* )?after (?<seconds>[\d.]+) s$/gm;
 /** Stages that take fewer seconds on every node are left out. */
 const NOTABLE = 0.5;
 

@@ -9,7 +9,8 @@ const SILENCE_SECONDS = 15;
 
 /** Collects the logs of client.yaml's pods from the machines' disks, because a pod's log is deleted with it. */
 export class ClientLogs {
-    private readonly logs = new Map<string, string>();
+    /** By path. */
+    private readonly logs = new Map<string, { readonly worker: string; readonly text: string }>();
     private isStopped = false;
     private readonly collecting: Promise<void>;
 
@@ -19,8 +20,13 @@ export class ClientLogs {
 
     async requests(): Promise<{ readonly time: number; readonly isServed: boolean; readonly line: string }[]> {
         await this.collect();
-        const lines = [...[...this.logs.values()].join("\n").matchAll(/^(\S+) stdout F (.*)$/gm)];
-        return lines.map(([line, time = "", body]) => ({ time: Date.parse(time), isServed: body === "hello", line }));
+        return [...this.logs.values()].flatMap(({ worker, text }) =>
+            [...text.matchAll(/^(\S+) stdout F (.*)$/gm)].map(([line, time = "", body]) => ({
+                time: Date.parse(time),
+                isServed: body === "hello",
+                line: `${worker}: ${line}`,
+            })),
+        );
     }
 
     /** Asserts that some client was running at all times, and that no request has failed. */
@@ -53,7 +59,7 @@ export class ClientLogs {
             const files = await readdir(pods, { recursive: true }).catch(() => []);
             for (const file of files.filter((path) => /^default_client-.*\.log$/.test(path))) {
                 const text = await readFile(join(pods, file), "utf8").catch(() => undefined);
-                if (text !== undefined) this.logs.set(join(pods, file), text);
+                if (text !== undefined) this.logs.set(join(pods, file), { worker: name, text });
             }
         }
     }
