@@ -38,8 +38,6 @@ export async function copyProgram(): Promise<Figure[]> {
         config: [
             "MaxStartups 100",
             "Subsystem sftp internal-sftp",
-            // Bash reads no start files then: what they do on this machine may take longer than the copy.
-            "SetEnv SHLVL=2",
             ...hosts.slice(1).map((at) => `ListenAddress ${at}`),
         ],
     });

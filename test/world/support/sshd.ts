@@ -233,6 +233,9 @@ function baseConfig(program: string, directory: string, port: number): string[] 
         "LogLevel INFO",
         // It turns an address away whose logins failed a few times in a row, which tests do on purpose.
         ...(isOpenSsh(program, 9, 8) ? ["PerSourcePenalties no"] : []),
+        // A nested bash skips ~/.bashrc. Root's belongs to this machine, and may take longer than the command.
+        "Match User root",
+        "SetEnv SHLVL=2",
         "",
     ];
 }
