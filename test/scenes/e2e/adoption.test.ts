@@ -71,7 +71,7 @@ describeEngine("a node of another stack", (start) => {
         const { sim, engine, program } = scene;
         sim.addSettled("c2", "controller+worker");
         sim.addSettled("w1", "worker");
-        const other = await Engine.start(findPulumi() ?? "", { name: "other" });
+        const other = await Engine.start(findPulumi() ?? "", { name: "other", fastStart: true });
         try {
             await other.up(program(["c2"], ["w1"]));
             const daemons = daemonsOf(scene);

@@ -57,7 +57,7 @@ describeEngine("two stacks that change one cluster at the same time", (start) =>
     it("both succeed, one controller after the other @long", async () => {
         const scene = await start(["c2", "c3", "w1", "w2"]);
         const { sim, engine, program } = scene;
-        const other = await Engine.start(findPulumi() ?? "", { name: "other" });
+        const other = await Engine.start(findPulumi() ?? "", { name: "other", fastStart: true });
         try {
             await Promise.all([engine.up(program(["c2"], ["w1"])), other.up(program(["c3"], ["w2"]))]);
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);

@@ -4,7 +4,6 @@ import { before, describe } from "mocha";
 import { K0S_VERSION, type K0sConfig, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { Engine, type EngineOptions } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { LIGHT_SDK } from "../../world/support/light-sdk";
 import { LOOKING } from "../../world/support/looking";
 import { skipWithout } from "../../world/support/real-parts";
 import { publishRelease } from "../../world/sim/release";
@@ -106,8 +105,7 @@ export async function startScene(pulumi: string, blank: readonly string[], optio
     ["c1", ...blank].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
     if (options.isBlank === true) publishRelease(sim, K0S_VERSION);
     else sim.bootstrapController("c1", options.config);
-    const preload = [LIGHT_SDK, ...(options.engine?.preload ?? [])];
-    const engine = await Engine.start(pulumi, { ...options.engine, preload });
+    const engine = await Engine.start(pulumi, { fastStart: true, ...options.engine });
     return {
         sim,
         engine,

@@ -7,7 +7,6 @@ import { ForkedCases } from "../../world/soak/forked";
 import { register } from "../../world/soak/sdk-program";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { LIGHT_SDK } from "../../world/support/light-sdk";
 import { controller, newRun, worker } from "../../world/support/provider";
 import { skipWithout } from "../../world/support/real-parts";
 import { TIME_LIMIT } from "../e2e/scene";
@@ -79,7 +78,7 @@ describe("the engine previews, refreshes and destroys a recorded state", functio
             const scene: Scene = SCENES[name];
             const recording = readRecording(release, name);
             const sim = await startMachines(machineIdsOf(recording));
-            const engine = await Engine.start(findPulumi() ?? "", { preload: [LIGHT_SDK] });
+            const engine = await Engine.start(findPulumi() ?? "", { fastStart: true });
             open = { engine, sim };
             await engine.takeOver(fit(sim, recording, decrypted(recording.state)));
             for (const stopped of scene.stopped) sim.find(stopped).stopService();

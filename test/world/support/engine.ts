@@ -18,6 +18,7 @@ import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
 import { backendOf, environment, lastChanges, PROJECT, writtenState } from "./engine-backend";
 import { endNow, type EngineProcess, processesWith } from "./engine-processes";
+import { LIGHT_SDK } from "./light-sdk";
 
 keepConnectionsApart();
 
@@ -34,7 +35,12 @@ export interface EngineOptions {
     readonly signal?: AbortSignal;
     /** Files that Node.js loads first in each provider process. */
     readonly preload?: readonly string[];
+    /** Starts the CLI and the provider with less CPU time. Benchmarks, the demo and the lab leave it off, to run them as users do. */
+    readonly fastStart?: boolean;
 }
+
+/** The CLI collects less garbage, and Node.js 20 does not parse extra CAs at every start: simulated clusters bring their own. */
+const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
 
 /** One stack of the real Pulumi engine, with a file backend of its own that goes away with it. */
 export class Engine {
@@ -263,8 +269,9 @@ interface StateResource {
 async function createStack(
     pulumi: string,
     folder: string,
-    { name = "test", verbose = false, preload = [] }: EngineOptions,
+    { name = "test", verbose = false, preload = [], fastStart = false }: EngineOptions,
 ): Promise<Stack> {
+    const required = fastStart ? [LIGHT_SDK, ...preload] : preload;
     const workDir = join(folder, "work");
     await mkdir(workDir);
     const stack = await LocalWorkspace.createStack(
@@ -276,7 +283,8 @@ async function createStack(
             envVars: {
                 ...environment(folder),
                 ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
-                ...(preload.length > 0 && { NODE_OPTIONS: preload.map((file) => `--require=${file}`).join(" ") }),
+                ...(fastStart && FAST_START_ENV),
+                ...(required.length > 0 && { NODE_OPTIONS: required.map((file) => `--require=${file}`).join(" ") }),
             },
         },
     );

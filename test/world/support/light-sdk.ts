@@ -13,8 +13,5 @@ if (process.argv[1]?.includes("cmd/dynamic-provider")) {
     };
 }
 
-/**
- * To put before provider processes (`preload` of an engine): each loads those, in 0.8 s of CPU, and never uses them. Demo,
- * examples, lab and the tests of the package have the SDK as it is.
- */
+/** Preloaded by an engine's `fastStart`. Each provider process would spend 0.8 s of CPU on these modules, and never use them. */
 export const LIGHT_SDK = __filename;
