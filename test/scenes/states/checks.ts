@@ -9,12 +9,16 @@ export function troubledIn({ status }: Scene): string[] {
     return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
 }
 
-export function assertRunning(sim: Simulation, { status, controllers, upgradesTo }: Scene): void {
+export function assertRunning(sim: Simulation, { status, controllers, upgradesTo, maintenance }: Scene): void {
     for (const machine of Object.keys(status)) assert.equal(sim.find(machine).units.installed?.active, "active");
     assert.deepEqual(sim.memberNames(), [...controllers]);
     if (upgradesTo !== undefined) {
         assert.deepEqual(new Set(sim.hosts.map(runningVersion)), new Set([upgradesTo]));
         assert.deepEqual(upgradeLeftovers(sim), []);
+    }
+    if (maintenance !== undefined) {
+        const { boots, files } = sim.find("w1");
+        assert.deepEqual([boots, files.exists("/etc/patched")], [1, false], "only the reboot was left to do");
     }
     sim.assertInvariants();
 }

@@ -27,7 +27,7 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
 
 async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
     if (scene.isBootstrapped !== true) startCluster(sim);
-    if (scene.upgradesTo !== undefined) return playUpgrade(scene, sim, engine);
+    if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
     for (const name of scene.half) sim.find(name).failing.set("install-service", "no space left on device");
     const up = engine.up(programOf(scene, sim.connectionArgs("c1")));
     await (scene.half.length === 0 ? up : up.then(unexpected, () => undefined));
@@ -36,10 +36,15 @@ async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void
     await engine.refresh();
 }
 
-async function playUpgrade(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
+async function playRollout(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
     const connection = sim.connectionArgs("c1");
-    await engine.up(programOf({ ...scene, upgradesTo: K0S_VERSION }, connection));
+    const first = scene.upgradesTo === undefined ? { maintenance: undefined } : { upgradesTo: K0S_VERSION };
+    await engine.up(programOf({ ...scene, ...first }, connection));
     const program = programOf(scene, connection);
+    if (scene.failsAt !== undefined) {
+        sim.find("w1").failing.set(scene.failsAt, "input/output error");
+        return engine.up(program).then(unexpected, () => undefined);
+    }
     if (scene.defersWorkers !== true) {
         await engine.up(program);
         return;

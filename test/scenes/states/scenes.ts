@@ -1,6 +1,13 @@
 import type { Resource } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { type ConnectionArgs, MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
+import {
+    type ConnectionArgs,
+    type MaintenanceArgs,
+    MkeControllerNode,
+    MkeControlPlane,
+    MkeWorkerNode,
+    MkeWorkerPool,
+} from "pulumi-mke";
 import { K0S_VERSION, type Simulation, startSimulation } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
 
@@ -34,6 +41,10 @@ export interface Scene {
     readonly upgradesTo?: string;
     /** Runs the upgrade for the workers first, which defer, and then for the controllers only. */
     readonly defersWorkers?: true;
+    /** The pool's maintenance, which a second run adds. */
+    readonly maintenance?: MaintenanceArgs | undefined;
+    /** The host script that fails on w1 in the second run. */
+    readonly failsAt?: string;
 }
 
 export const CUSTOM = {
@@ -71,6 +82,20 @@ export const SCENES = {
         components: "records",
         upgradesTo: UPGRADE_TARGET,
         defersWorkers: true,
+        status: { ...JOINED.status, w1: "degraded" },
+    },
+    "upgrade-failed": {
+        ...JOINED,
+        components: "records",
+        upgradesTo: UPGRADE_TARGET,
+        failsAt: "swap-binary",
+        status: { ...JOINED.status, w1: "degraded" },
+    },
+    "maintenance-failed": {
+        ...JOINED,
+        components: "records",
+        maintenance: { id: "2027-01", commands: ["touch /etc/patched"], reboot: "always" },
+        failsAt: "reboot",
         status: { ...JOINED.status, w1: "degraded" },
     },
     degraded: {
@@ -186,6 +211,7 @@ function declareComponents(scene: Scene, connection: ConnectionArgs): Resource[]
         ...common(workers),
         cluster,
         ...(isRecords && { maxUnavailable: "25%" }),
+        ...(scene.maintenance && { maintenance: scene.maintenance }),
     });
     return [...Object.values(nodes), ...Object.values(pool.nodes)];
 }
