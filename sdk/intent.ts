@@ -107,7 +107,7 @@ function plainHost(host: unknown): Pick<ListedHost, "host"> {
 export function intentProperties(
     kind: NodeKind,
     name: string,
-    { host, cluster }: Pick<NodeArgs, "host" | "cluster">,
+    { host, cluster, hooks, maintenance }: Pick<NodeArgs, "host" | "cluster" | "hooks" | "maintenance">,
     opts: pulumi.CustomResourceOptions = {},
 ): pulumi.Inputs {
     const parent = opts.parent && components.get(opts.parent);
@@ -129,6 +129,9 @@ export function intentProperties(
         ...(own?.first.name === name && own.first.intent),
         phase: sdk.runtime.isDryRun() ? "preview" : "update",
         ...manifestFor(kind),
+        ...((hooks ?? maintenance) !== undefined && {
+            hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])),
+        }),
         ...defined({ deleteBeforeReplace: opts.deleteBeforeReplace }),
     };
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };

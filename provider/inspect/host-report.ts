@@ -145,20 +145,27 @@ function updating(
             return adding(plan);
         case "finish":
             return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
-        case "upgrade": {
-            const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
-            if (plan.keepsVersion) return { does: "maintain", steps: stepsOf(plan), notes: deferrals };
-            return { does: "upgrade", steps: stepsOf(plan), notes: [`k0s ${plan.from} to ${plan.to}`, ...deferrals] };
-        }
         case "rebuild":
             return { does: "rebuild", steps: stepsOf(plan), notes: plan.removal.notes };
         case "repair": {
-            const { action, lostServer } = plan.repair;
+            const {
+                upgrade,
+                maintenance,
+                repair: { action, lostServer },
+            } = plan;
+            const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
+            if (upgrade)
+                return {
+                    does: "upgrade",
+                    steps: stepsOf(plan),
+                    notes: [`k0s ${upgrade.from} to ${upgrade.to}`, ...deferrals],
+                };
+            if (maintenance) return { does: "maintain", steps: stepsOf(plan), notes: deferrals };
             if (lostServer !== undefined) {
                 const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
                 return { does: "start", steps: stepsOf(plan), notes };
             }
-            return { does: action, steps: action === "nothing" ? [] : stepsOf(plan), notes: [] };
+            return { does: action, steps: action === "nothing" ? [] : stepsOf(plan), notes: deferrals };
         }
     }
 }

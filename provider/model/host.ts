@@ -2,6 +2,7 @@ import { bagOf } from "./bag";
 import type { ControllerCertificates } from "./certificates";
 import { memberIdIn } from "./cluster";
 import { hostnameOverride } from "./flags";
+import type { NodeHealth } from "./health";
 import type { NodeKind } from "./inputs";
 import type { MaintenanceRecord } from "./maintenance";
 import type { PodNetwork } from "./pod-network";
@@ -170,6 +171,8 @@ export interface HostMarker {
     /** What we put on the host beside k0s; noted before it is put there. */
     readonly put?: PutOnHost;
     readonly maintenance?: MaintenanceRecord;
+    /** What worked before a change that has not passed its proof yet (safety.md 36). */
+    readonly baseline?: NodeHealth;
 }
 
 /** To be taken away again when the node is removed (safety.md 15). */

@@ -1,7 +1,12 @@
+import { createHash } from "node:crypto";
 import { bagOf } from "./bag";
+import type { NodeObject } from "./cluster";
 
 /** On a Node, or the EtcdMember of a controller without one, from before its drain until its maintenance has completed. */
 export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
+
+/** On the same object: digests of the IDs that the program has asked of the node, oldest first and separated by commas. */
+export const MAINTENANCE_IDS_ANNOTATION = "pulumi-mke/maintenance-ids";
 
 export const INTERRUPTED_MAINTENANCE = "the maintenance of this node did not complete";
 export const PENDING_MAINTENANCE = "maintenance pending";
@@ -56,4 +61,13 @@ export function requestsMaintenance(before: Maintainable, { maintenance }: Maint
     // In a preview, the whole input may be unknown.
     const { id = maintenance } = bagOf(maintenance);
     return id !== undefined && id !== bagOf(before.maintenance)["id"];
+}
+
+/** An ID may be long, or a secret. */
+export function digestOfId(id: string): string {
+    return createHash("sha256").update(id).digest("hex").slice(0, 12);
+}
+
+export function requestedIds(object: Pick<NodeObject, "annotations"> | undefined): string[] {
+    return object?.annotations[MAINTENANCE_IDS_ANNOTATION]?.split(",") ?? [];
 }

@@ -10,9 +10,19 @@ export interface PodNetwork {
     readonly ranges: readonly string[];
     /** The global addresses of `ROUTER_BRIDGE`, with their prefix lengths. */
     readonly gateways: readonly string[];
+    /** The CIDRs that kube-router routes to other nodes. Absent if there are none. */
+    readonly routes?: readonly string[];
 }
 
 export function isCidr(text: string): boolean {
     const [, address = "", length] = /^(.*)\/(\d{1,3})$/.exec(text) ?? [];
     return isIP(address) !== 0 && Number(length) <= (isIPv6(address) ? 128 : 32);
+}
+
+/** The first address of a pod CIDR, which the bridge gets: 10.244.2.1 for 10.244.2.0/24. */
+export function gatewayOf(cidr: string): string {
+    const radix = cidr.includes(":") ? 16 : 10;
+    return cidr.replace(/([\da-f]*)\/\d+$/i, (_, last: string) =>
+        (Number.parseInt(`0${last}`, radix) + 1).toString(radix),
+    );
 }

@@ -21,7 +21,17 @@ const LONGEST_LINE = 500;
  * secret: Pulumi does not tell the provider which are.
  */
 export function withoutSecrets(words: string, inputs: Partial<NodeInputs>): string {
-    const secrets = secretsIn(inputs, false)
+    return masked(words, secretsIn(inputs, false));
+}
+
+/** A secret command's output is withheld. If it is not known whether the command is secret, the command's own words are masked. */
+export function commandOutput(output: string, command: string, isSecret: boolean | undefined): string {
+    if (isSecret === undefined) return masked(output, [...command.split(/\s/), ...command.split(/[\s'"=:@;&|()<>]/)]);
+    return isSecret && output.trim() !== "" ? "(output withheld, because a command of this node is a secret)" : output;
+}
+
+function masked(words: string, values: readonly string[]): string {
+    const secrets = values
         .flatMap((secret) => [secret, ...secret.split("\n")])
         .filter((secret) => secret.trim().length >= SHORTEST);
     // A secret may be a part of another one.

@@ -31,7 +31,7 @@ export function failingBeforeUpgrade(annotations: Readonly<Record<string, string
     }
 }
 
-/** A pod of `kube-system` that has not completed. */
+/** A pod of `kube-system` or of a DaemonSet that has not completed. Outside `kube-system`, names have the form `namespace/name`. */
 export interface SystemPod {
     readonly name: string;
     /** The name of its DaemonSet, `BALANCER` or `PROBE`. undefined for any other pod. */
@@ -48,6 +48,7 @@ export interface SystemPod {
     /** The longest that a container ran before its last crash, in milliseconds. */
     readonly crashedAfter?: number;
     readonly fault: PodFault | undefined;
+    /** Absent for a pod on the host's network. */
     readonly address?: string;
     /** The kubelet will not start it again. */
     readonly hasFailed?: true;
@@ -63,6 +64,7 @@ export interface PodFault {
 }
 
 export interface DaemonSet {
+    /** `namespace/name`, except in `kube-system`. */
     readonly name: string;
     /** k0s applies it, as opposed to an administrator or an add-on. */
     readonly ownedByK0s: boolean;

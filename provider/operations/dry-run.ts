@@ -3,6 +3,7 @@ import { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
 import type { RemovePlan } from "../decide/plans/plan";
+import { hasScheduledWork } from "../decide/plans/plan-turn";
 import { type Succession, withoutNodes } from "../decide/plans/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { type AddOnHost, decideAdd, isJoin } from "../decide/tasks/add";
@@ -10,7 +11,6 @@ import type { Facts } from "../decide/tasks/facts";
 import { afterFirstChecks, type Forecast, forecast } from "../decide/tasks/forecast";
 import type { EndOfCluster } from "../decide/tasks/remove";
 import type { UpdatePlan } from "../decide/tasks/update";
-import type { UpgradePlan } from "../decide/tasks/upgrade";
 import { NO_LOCK } from "../lock/no-lock";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
@@ -27,7 +27,6 @@ import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
 import { undoJoin } from "../pipelines/undo-join";
 import { updateNode } from "../pipelines/update-node";
-import { upgradeNode } from "../pipelines/upgrade-node";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
@@ -118,7 +117,7 @@ export function withDryRun<T>(
     });
 }
 
-type ChangePlan = AddOnHost | UpdatePlan | UpgradePlan;
+type ChangePlan = AddOnHost | UpdatePlan;
 type AnyPlan = ChangePlan | RemovePlan | EndOfCluster;
 
 async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: readonly string[]): Promise<Findings> {
@@ -133,10 +132,9 @@ async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: re
         }
         case "rebuild":
             return host ? dryRunFutureJoin(joinAfterRebuild({ ...round, plan }, host), unknown) : NO_FINDINGS;
-        case "repair":
-        case "upgrade": {
+        case "repair": {
             const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
-            const more = { clusterFacts, inputs: plan.kind === "upgrade" ? requested : inputs };
+            const more = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, more), plan, unknown);
         }
     }
@@ -155,9 +153,7 @@ function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan):
             return !isRefusal(rest) && steps(operation, round, rest);
         }
         case "repair":
-            return on(host, step(updateNode, plan));
-        case "upgrade":
-            return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(upgradeNode, plan)]);
+            return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
         case "rebuild": {
             const [rejoining, context] = facts.host ? joinAfterRebuild({ ...round, plan }, facts.host) : [];
             return [

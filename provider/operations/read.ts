@@ -8,6 +8,7 @@ import { recordsLeft } from "../lock/peek";
 import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
+import { withDeferrals } from "../state/deferred-update";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
@@ -27,12 +28,14 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
     const inputs = inputsOf(outs);
     try {
         const props = await observe(newNode(run, inputs, outs), (session) => refresh(session, outs));
-        return props === undefined ? {} : { id, props };
+        return props === undefined ? {} : { id, props: withDeferrals(props, outs) };
     } catch (error) {
         logOf(inputs).line(messageOf(error));
-        if (error instanceof LoneControllerError) return { id, props: withDrift(outs, "degraded", [ALONE]) };
-        if (error instanceof OtherClusterError) return { id, props: withDrift(outs, "degraded", [FOREIGN]) };
-        return { id, props: withDrift(outs, "unreachable", [UNCHECKED]) };
+        if (error instanceof LoneControllerError)
+            return { id, props: withDeferrals(withDrift(outs, "degraded", [ALONE]), outs) };
+        if (error instanceof OtherClusterError)
+            return { id, props: withDeferrals(withDrift(outs, "degraded", [FOREIGN]), outs) };
+        return { id, props: withDeferrals(withDrift(outs, "unreachable", [UNCHECKED]), outs) };
     }
 }
 

@@ -1,47 +1,70 @@
-/** The stages with which an update or an upgrade can refuse, for a dry run. */
+/** Every check with which an update can refuse. `up` runs them before any hook, drain or stop, and a dry run those that write nothing. */
+import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
+import { isDisruptive } from "../decide/plans/plan-maintenance";
+import type { Upgrade } from "../decide/plans/plan-upgrade";
+import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
-import type { NodeUpgrade } from "../decide/tasks/upgrade";
 import { etcdStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
 import { checkFiles } from "../stages/files/program-files";
-import { helperBinary } from "../stages/files/stage-binary";
+import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
+import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
-import { planReinstall, type ReinstallPlan, requireFiles, tryReinstall } from "../stages/service/plan-reinstall";
+import { compareSettings } from "../stages/service/foresee-reinstall";
+import { type ReinstallPlan, requireFiles, tryReinstall } from "../stages/service/plan-reinstall";
+import { planRedirect } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
-import { stageUpgrade } from "../stages/upgrade/binary";
+import { binaryOf, previousPath, stagedPath, stageUpgrade } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { type Check, dryRunChecks } from "./checks";
-import { step } from "./pipeline";
+import { pipeline, Result, step } from "./pipeline";
+import { expectedReinstall, RESTART_ONLY } from "./reinstall-node";
 import { checkOtherControllers } from "./restart";
 
-interface UpdateContext extends Pick<NodeUpdate, "changes"> {
-    /** Set if k0s restarts with another version. */
-    readonly upgrade: NodeUpgrade | undefined;
-    /** Set by the check of the settings, for the checks after it. */
-    reinstall?: ReinstallPlan | undefined;
+export interface UpgradeContext {
+    readonly upgrade: Upgrade;
+    /** Other controllers that are checked along with this node, and all hosts that may run etcd. */
+    readonly controllers: readonly HostView[];
+    readonly etcd: { readonly hosts: readonly HostView[]; readonly isFirst: boolean };
+    /** Where the new binary may be copied from. Once it is staged, that is this node. */
+    readonly source: Result<BinarySource>;
 }
 
-const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
-    {
+/** These two run when the rollout is prepared, before any node's turn. */
+export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<HostOperation, UpgradeContext>>> = {
+    compatibility: {
         name: "compatibility with the new version",
         needs: "cluster",
-        steps: ({ kind, cluster, target }, { upgrade }) => {
-            if (upgrade === undefined) return false;
-            const etcd = kind === "controller" && etcdStep(upgrade.from, upgrade.to);
+        steps: ({ kind, cluster }, { upgrade, controllers, etcd }) => {
+            const change = kind === "controller" && etcdStep(upgrade.from, upgrade.to);
             return [
-                step(checkCompatibility, { ...upgrade, cluster }, []),
-                etcd && step(checkEtcdUpgrade, { step: etcd, hosts: [target], isFirst: false }),
+                step(checkCompatibility, { ...upgrade, cluster }, controllers),
+                change && step(checkEtcdUpgrade, { ...etcd, step: change }),
             ];
         },
     },
-    {
+    binary: {
         name: "the new k0s binary",
         needs: "write",
-        steps: (operation, { upgrade }) =>
-            upgrade && [step(stageUpgrade, upgrade, helperBinary(operation)), step(validateSettings, upgrade)],
+        steps: (_, { upgrade, source }) => [
+            source.from(stageUpgrade, upgrade, source.value),
+            step(validateSettings, upgrade),
+        ],
     },
+};
+
+export interface UpdateContext extends NodeUpdate {
+    /** Set by the check of the settings. */
+    readonly reinstall: Result<ReinstallPlan | undefined>;
+}
+
+export function updateContextOf(plan: NodeUpdate): UpdateContext {
+    return { ...plan, reinstall: plan.changes.settings === undefined ? new Result(undefined) : expectedReinstall() };
+}
+
+const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "`files`",
         needs: "host",
@@ -53,55 +76,116 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the k0s settings",
         needs: "cluster",
         reads: ["k0sConfig", "environment", "taints"],
-        steps: (_, context) => async (operation) => {
-            const { settings } = context.changes;
-            context.reinstall = settings && (await planReinstall(operation, settings, commandDeadline()));
-        },
-    },
-    {
-        name: "flags",
-        needs: "host",
-        // After an upgrade, the new binary reads them.
-        steps: ({ kind, target, hostFacts }, { reinstall, upgrade }) => {
-            const path = hostFacts.units[kind]?.args[0];
-            return (
-                upgrade === undefined &&
-                reinstall?.unit &&
-                path !== undefined &&
-                step(checkFlags, { host: target, path })
-            );
-        },
+        steps: (_, { changes: { settings }, reinstall }) => settings && reinstall.from(compareSettings, settings),
     },
     {
         name: "files that k0s.yaml refers to",
         needs: "host",
         reads: ["files"],
         isExternal: true,
-        steps: (operation, { changes, reinstall: { config } = {} }) => {
-            const pending = changes.files ? Object.keys(operation.inputs.files) : [];
-            return config && (() => requireFiles(operation, config, commandDeadline(), pending));
+        // The maintenance commands may create them, so they are then checked after the commands.
+        steps: (operation, { changes, maintenance, reinstall: { value: { config } = {} } }) => {
+            const { files, maintenance: { commands = [] } = {} } = operation.inputs;
+            if (config === undefined || (maintenance?.from === "commands" && commands.length > 0)) return false;
+            return () => requireFiles(operation, config, commandDeadline(), changes.files ? Object.keys(files) : []);
         },
     },
     {
-        name: "the values in k0s.yaml",
+        name: "the values of the k0s settings",
         needs: "write",
-        steps: (operation, { reinstall }) =>
-            reinstall?.config && (() => tryReinstall(operation, reinstall, commandDeadline())),
+        steps: (operation, context) => {
+            const { value: plan } = context.reinstall;
+            if (plan === undefined || (plan.config ?? plan.unit) === undefined) return false;
+            return async () => tryReinstall(operation, plan, commandDeadline(), await nextBinary(operation, context));
+        },
+    },
+    {
+        name: "flags",
+        needs: "host",
+        // After a change of version, another binary reads them.
+        steps: (operation, { reinstall, upgrade, rollback }) =>
+            (upgrade ?? rollback) === undefined &&
+            reinstall.value?.unit &&
+            step(checkFlags, { host: operation.target, path: binaryOf(operation) }),
+    },
+    {
+        name: "the kubelet's next API server",
+        needs: "cluster",
+        isExternal: true,
+        steps: (operation, { repair: { lostServer }, changes }) =>
+            lostServer && (() => planRedirect(operation, lostServer, formerControllers(changes), commandDeadline())),
+    },
+    {
+        name: "the tool that reports a required reboot",
+        needs: "host",
+        reads: ["maintenance"],
+        isExternal: true,
+        steps: (_, { disruption }) => disruption === "reboot" && checkRebootTool,
     },
     {
         name: "the other controllers",
         needs: "cluster",
-        // An upgrade waits for them instead, which its plan shows.
-        steps: (_, { changes, reinstall, upgrade }) =>
-            upgrade === undefined && (changes.restart || reinstall?.restart) && checkOtherControllers,
+        // An upgrade or a maintenance waits for them instead, which its plan shows.
+        steps: (_, context) =>
+            context.upgrade?.restart !== true &&
+            !isDisruptive(context.maintenance) &&
+            reinstallOf(context)?.restart &&
+            checkOtherControllers,
+    },
+    {
+        name: "the effects of a reboot",
+        needs: "cluster",
+        steps:
+            ({ log }, { warnings }) =>
+            () =>
+                warnings.forEach((warning) => log.line(`warning: ${warning}`, "quiet")),
     },
 ];
 
+/** The settings to write, and whether k0s restarts with them. A new version also serves as the restart for `restartTriggers`. */
+export function reinstallOf({
+    reinstall: { value },
+    changes,
+    upgrade,
+    rollback,
+    repair,
+}: UpdateContext): ReinstallPlan | undefined {
+    if (upgrade?.restart === true || rollback !== undefined) return value;
+    if (changes.restart) return { ...(value ?? RESTART_ONLY), restart: true };
+    return value && { ...value, restart: value.restart || repair.action === "start" };
+}
+
+export function formerControllers({ previous }: Changes): string[] {
+    return previous.cluster.controllers.map(({ host }) => host);
+}
+
+/** The binary that is about to replace the service's, unless an interrupted run has already swapped them. */
+async function nextBinary({ target }: HostOperation, { upgrade, rollback }: NodeUpdate): Promise<string | undefined> {
+    const path = upgrade ? stagedPath(upgrade.binary) : rollback && previousPath(rollback.binary);
+    return path !== undefined && (await target.exists(path, commandDeadline())) ? path : undefined;
+}
+
+export const checkBeforeUpdate = pipeline((_: HostOperation, context: UpdateContext) =>
+    UPDATE_CHECKS.map(({ steps }) => step(pipeline(steps), context)),
+);
+
 export function dryRunUpdate(
     operation: HostOperation,
-    plan: (NodeUpdate & { readonly kind: "repair" }) | NodeUpgrade,
+    plan: NodeUpdate,
     unknown?: readonly string[],
 ): Promise<Findings> {
-    const upgrade = plan.kind === "upgrade" && plan.restart ? plan : undefined;
-    return dryRunChecks(UPDATE_CHECKS, operation, { changes: plan.changes, upgrade }, unknown);
+    const [context, { upgrade }] = [updateContextOf(plan), plan];
+    if (upgrade?.restart !== true) return dryRunChecks(UPDATE_CHECKS, operation, context, unknown);
+    const alone = {
+        controllers: [],
+        etcd: { hosts: [operation.target], isFirst: false },
+        source: new Result(helperBinary(operation)),
+    };
+    const checks = [...Object.values(UPGRADE_CHECKS), ...UPDATE_CHECKS];
+    return dryRunChecks<HostOperation, UpdateContext & UpgradeContext>(
+        checks,
+        operation,
+        { ...context, ...alone, upgrade },
+        unknown,
+    );
 }

@@ -1,45 +1,44 @@
-import { isDisruptive } from "../decide/plans/plan-maintenance";
-import type { Maintenance } from "../model/maintenance";
-import { runMaintenanceCommands, runVerification } from "../stages/maintenance/commands";
-import { completeMaintenance, noteCommandsDone } from "../stages/maintenance/progress";
+import { runMaintenanceCommands } from "../stages/maintenance/commands";
+import { probeAgain, readNodesAgain } from "../stages/maintenance/fresh-facts";
 import { decideReboot, rebootHost, waitForBoot } from "../stages/maintenance/reboot";
-import { noteFailingPods } from "../stages/node/failing-before";
-import { liftOwnCordon } from "../stages/node/drain-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { stretchLock } from "../stages/prove-lock";
-import { commandDeadline, JOIN_LEASE_SECONDS } from "../stages/timing";
-import { pipeline, Result, step } from "./pipeline";
+import { JOIN_LEASE_SECONDS } from "../stages/timing";
+import { pipeline, Result, step, type Steps } from "./pipeline";
 import { verifyRestarted, waitForRestarted } from "./restart";
 import { prepareToStop } from "./switch-version";
 
-/** Runs the commands on a drained node, reboots it if that is due, and proves its health (safety.md 34). */
-export const maintainHost = pipeline(({ inputs, kind }: HostOperation, maintenance: Maintenance) => {
-    const { reboot = "never" } = inputs.maintenance ?? {};
-    const mayReboot = isDisruptive(maintenance) && reboot !== "never";
-    const reboots = new Result(mayReboot);
-    return [
-        maintenance.from === "commands" && [
-            noteFailingPods,
-            // A package upgrade may restart k0s or the network.
-            prepareToStop,
-            extendLock,
-            runMaintenanceCommands,
-            (operation: HostOperation) => noteCommandsDone(operation, commandDeadline()),
-        ],
-        mayReboot && reboot === "if-required" && reboots.from(decideReboot),
-        step(rebootIf, reboots),
-        waitForRestarted,
-        verifyRestarted,
-        kind === "controller" && waitForKubelet,
-        waitForNode,
-    ];
+/** Runs the commands of a maintenance (safety.md 34). */
+export const patchHost = pipeline((_: HostOperation) => [
+    // A package upgrade may restart k0s or the network.
+    prepareToStop,
+    extendLock,
+    runMaintenanceCommands,
+    probeAgain,
+]);
+
+/** Reboots the host if that is due. */
+export const rebootIfDue = pipeline(({ inputs }: HostOperation) => {
+    const isDue = new Result(true);
+    return [inputs.maintenance?.reboot === "if-required" && isDue.from(decideReboot), step(rebootIf, isDue)];
 });
 
 const rebootIf = pipeline(
-    (_: HostOperation, isDue: boolean) => isDue && [prepareToStop, extendLock, rebootHost, waitForBoot],
+    (_: HostOperation, isDue: boolean) => isDue && [prepareToStop, extendLock, rebootHost, waitForBoot, probeAgain],
 );
+
+/** Waits for k0s and the kubelet. A Node that was deleted meanwhile has lost its annotations and its cordon, which `onNewNode` restores. */
+export const waitForHost = pipeline(({ kind }: HostOperation, onNewNode: Steps<HostOperation>) => {
+    const isNew = new Result(false);
+    return [
+        waitForRestarted,
+        verifyRestarted,
+        kind === "controller" && waitForKubelet,
+        isNew.from(readNodesAgain),
+        pipeline<HostOperation>(() => isNew.value && onNewNode),
+    ];
+});
 
 /** With one or two controllers, there is no API through which to renew the lock while this one is down. */
 async function extendLock(operation: HostOperation): Promise<void> {
@@ -48,10 +47,3 @@ async function extendLock(operation: HostOperation): Promise<void> {
     if (kind === "controller" && clusterFacts.members.length <= 2)
         await stretchLock(operation, Math.ceil(JOIN_LEASE_SECONDS + Math.max(timeout, rebootTimeout)));
 }
-
-/** The verification follows the uncordon, because it may wait for pods on this node. */
-export const finishMaintenance = pipeline((_: HostOperation, maintenance: Maintenance) => [
-    liftOwnCordon,
-    maintenance.from !== "release" && runVerification,
-    step(completeMaintenance, maintenance),
-]);

@@ -5,8 +5,7 @@ import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
 import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
-import { etcdStep } from "../model/etcd-upgrade";
-import type { NodeUpgrade } from "../decide/tasks/upgrade";
+import type { NodeUpdate } from "../decide/tasks/update";
 import { checkVersionsToInstall, refuseWhileVersionsMove } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
@@ -14,9 +13,9 @@ import type { HostOperation, Installation, Machine } from "../stages/operation";
 import { action } from "../stages/stage";
 import { stageUpgrade } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
-import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
 import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
+import { UPGRADE_CHECKS } from "./before-update";
 import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
 
 /** A node whose own update starts only after this controller's. */
@@ -35,7 +34,8 @@ export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
 
 /** Runs without a lock and does not affect the running k0s. No host receives a binary unless all are compatible. */
 export const prepareUpgrade = pipeline(
-    (operation: HostOperation, plan: NodeUpgrade, { dependents, controllers }: OtherHosts) => {
+    (operation: HostOperation, { upgrade, changes }: NodeUpdate, { dependents, controllers }: OtherHosts) => {
+        if (upgrade?.restart !== true) return [];
         const { cluster } = operation;
         const machines = [operation, ...dependents.map(({ machine }) => machine)];
         const source = new Result(helperBinary(operation));
@@ -45,28 +45,25 @@ export const prepareUpgrade = pipeline(
         ];
         const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
         const withoutSource = dependents.filter(({ machine }) => !hasOwnSource(machine.inputs));
-        const etcd = operation.kind === "controller" && etcdStep(plan.from, plan.to);
         const hosts = [
             ...controllers,
             ...machines.filter(({ kind }) => kind === "controller").map(({ target }) => target),
         ];
-        return (
-            plan.restart && [
-                refuseWhileVersionsMove,
-                step(checkCompatibility, { ...plan, cluster }, controllers),
-                etcd && step(checkEtcdUpgrade, { step: etcd, hosts, isFirst: plan.isFirst }),
-                onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
-                plan.changes.files && checkFiles,
-                concurrently<HostOperation>(
-                    [source.from(stageUpgrade, plan, source.value), step(validateSettings, plan)],
-                    onEach(withSource, stageAndValidate),
-                ),
-                onEach(withoutSource, stageAndValidate),
-                step(supplyImages, machines),
-                plan.isFirst && step(warnAboutCluster, plan),
-                () => warnOfMissingImages(cluster, machines, plan.to),
-            ]
-        );
+        const context = { upgrade, controllers, source, etcd: { hosts, isFirst: upgrade.isFirst } };
+        return [
+            refuseWhileVersionsMove,
+            UPGRADE_CHECKS.compatibility.steps(operation, context),
+            onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
+            changes.files && checkFiles,
+            concurrently<HostOperation>(
+                UPGRADE_CHECKS.binary.steps(operation, context),
+                onEach(withSource, stageAndValidate),
+            ),
+            onEach(withoutSource, stageAndValidate),
+            step(supplyImages, machines),
+            upgrade.isFirst && step(warnAboutCluster, upgrade),
+            () => warnOfMissingImages(cluster, machines, upgrade.to),
+        ];
     },
 );
 

@@ -1,16 +1,14 @@
-import type { Repair } from "../decide/plans/repair";
-import { EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { markerOf } from "../decide/state/identity";
-import { isMending, type Mending } from "../decide/tables/mending";
+import type { Mending, RepairAction } from "../decide/tables/mending";
 import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
-import { nodeNamed } from "../model/named";
-import { liftOwnCordon, uncordonNode } from "../stages/node/drain-node";
+import { takeBaseline } from "../stages/health/baseline";
+import { liftOwnCordon } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
-import { noteFailingPods } from "../stages/node/failing-before";
 import type { HostOperation } from "../stages/operation";
+import { releaseTurn } from "../stages/record-turn";
 import { startService } from "../stages/service/install-service";
 import { restartForNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
@@ -18,29 +16,32 @@ import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
 
-/** Ends an upgrade, also one that was rolled back or abandoned. The hook follows the uncordon, because it may wait for pods on this node. */
-export const finishUpgrade = pipeline((_: HostOperation) => [liftOwnCordon, runAfterUpgrade, completeUpgrade]);
-
-/** Gets an existing node running and marks it. Never resets or removes it (safety.md 13). */
+/** Gets a node that is being adopted running, and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
-    (action === "start" || action === "restart") && noteFailingPods,
-    action === "start" && [startService, waitForService, waitForKubelet],
-    action === "restart" && [restartForNode, waitForService, waitForKubelet],
-    action !== "adopt" && waitForNode,
-    hasUnfinishedUpgrade(operation) && finishUpgrade,
-    // If k0s was not touched, the kubelet still uses the API server that the probe saw.
-    step(markAdopted, action === "adopt" ? operation.hostFacts.apiServer : undefined),
-    step(registerWithMke, isInterruptedJoin(operation)),
+    startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
+    step(repairNode, action),
+    // The baseline of an adoption is not recorded, so only an earlier turn's may stay in the marker.
+    () => delete operation.progress.baseline,
+    hasUnfinishedUpgrade(operation) && [liftOwnCordon, runAfterUpgrade, completeUpgrade, step(releaseTurn, [])],
+    step(markExisting, action !== "adopt"),
 ]);
 
-/** Applies one row of the repair table. A healthy node is only marked again. */
-export const repairNode = pipeline(({ clusterFacts, nodeName }: HostOperation, { action, uncordon }: Repair) => [
-    step(reconcileNode, isMending(action) ? action : "adopt"),
-    uncordon && uncordonNode,
-    // An administrator's cordon stays.
-    !uncordon &&
-        nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined &&
-        liftOwnCordon,
+export function startsK0s(action: RepairAction): boolean {
+    return action === "start" || action === "restart";
+}
+
+/** Applies one row of the repair table. */
+export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
+    action === "start" && startService,
+    action === "restart" && restartForNode,
+    startsK0s(action) && [waitForService, waitForKubelet],
+    (startsK0s(action) || action === "wait-ready") && waitForNode,
+]);
+
+/** If k0s has not restarted, the kubelet still uses the API server that the probe saw. */
+export const markExisting = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
+    step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
+    step(registerWithMke, isInterruptedJoin(operation)),
 ]);
 
 /** A join of ours ended after its controller was a member and before MKE heard of it: the members changed after all. */

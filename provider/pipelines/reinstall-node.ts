@@ -1,7 +1,10 @@
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
+import { optional } from "../basics/optional";
+import { CHECK } from "../model/health";
 import type { KnownSettings, OperationRecord } from "../model/host";
 import { nodeNamed } from "../model/named";
-import { checkVersions } from "../stages/checks/check-versions";
+import { TURN_ANNOTATIONS } from "../model/turn";
+import { annotateProgress } from "../stages/record-turn";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { stretchLock } from "../stages/prove-lock";
 import { markHost, noteSettings, recordOf, recordReinstall } from "../stages/record-operation";
@@ -22,34 +25,24 @@ import { changeEntry } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
 import { around, pipeline, Result, step } from "./pipeline";
-import { checkOtherControllers, verifyRestarted, waitForRestarted } from "./restart";
-import { whileUnavailable } from "./drain";
+import { verifyRestarted, waitForRestarted } from "./restart";
 
 /**
- * Gives a running node's k0s other settings (flags, taints, configuration) and starts it with them, then has MkeConfig list
- * them. One controller at a time, with all others healthy; never a reset, and the node stays the member and the Node that it
- * is. It ends without its mark: the caller marks the node, and with that the record of the reinstall goes. `stopped`: its
- * service is to be enabled as well.
+ * Writes new k0s settings, restarts k0s with them if necessary, and updates MkeConfig. The caller marks the node, which deletes the record
+ * of this change. `stopped`: the service is enabled and started instead of restarted.
  */
 export const reinstallNode = pipeline(
     (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
         const restart = plan.restart || stopped;
         const record: OperationRecord = { ...recordOf(operation, "reinstall"), restart, settings: plan.settings };
-        const change = [
-            checkVersions,
-            restart && checkOtherControllers,
+        return [
             step(recordReinstall, record),
             step(writeSettings, plan),
             restart && [step(restartWith, plan, stopped), step(verifyNodeOrRollBack, plan)],
-        ];
-        return [
-            restart ? around<HostOperation>(whileUnavailable, change) : change,
             () => noteSettings(operation, commandDeadline()),
-            plan.entry && [
-                // k0s runs with its new settings, so a resumed run must not restart it again.
-                restart && (() => markHost(operation, { ...record, restart: false }, commandDeadline())),
-                step(changeEntry, plan.entry),
-            ],
+            // k0s runs with its new settings, so a resumed run must not restart it again.
+            restart && (() => markHost(operation, { ...record, restart: false }, commandDeadline())),
+            plan.entry && step(changeEntry, plan.entry),
         ];
     },
 );
@@ -86,7 +79,8 @@ function isVoter(operation: HostOperation): boolean {
     return operation.kind === "controller" && own !== undefined && own.name !== "" && !own.learner;
 }
 
-const writeSettings = pipeline((_: HostOperation, plan: ReinstallPlan) => [
+const writeSettings = pipeline(({ log }: HostOperation, plan: ReinstallPlan) => [
+    () => plan.notes.forEach((note) => log.line(note, "quiet")),
     plan.config && step(writeConfigAgain, plan.config),
     plan.environment && writeEnvironment,
     step(rewriteService, plan),
@@ -123,8 +117,8 @@ const waitForRecovery = pipeline((operation: HostOperation) => [
     wasReady(operation) && waitForNode,
 ]);
 
-function wasReady({ clusterFacts, nodeName }: HostOperation): boolean {
-    return nodeNamed(clusterFacts.nodes, nodeName)?.ready === true;
+function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean {
+    return progress.baseline?.[CHECK.ready]?.status === "ok" || nodeNamed(clusterFacts.nodes, nodeName)?.ready === true;
 }
 
 /** What precedes the restart with the old settings, and what proves that they work. */
@@ -173,5 +167,8 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     const { record } = operation.progress.marked ?? {};
     if (record?.kind === "reinstall")
         await markHost(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
+    // Pulumi reverts the first controller before it shows this one, so a controller that has recovered must not hold the others back.
+    if (operation.kind === "controller")
+        await optional(annotateProgress(operation, { [TURN_ANNOTATIONS.restart]: null }));
     return "Its old settings were restored, and k0s runs with them.";
 }

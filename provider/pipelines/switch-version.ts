@@ -45,12 +45,19 @@ export const switchVersion = pipeline((operation: HostOperation, { changes, repl
 ]);
 
 /** Other obsolete files stay until the settings that refer to them have changed. */
-const removeOldDropIns = pipeline((operation: HostOperation, { previous }: FileChanges) => {
-    const { inputs } = operation;
-    const kept = Object.entries(previous.files).filter(([path]) => !isContainerdDropIn(path));
-    const files = { ...Object.fromEntries(kept), ...inputs.files };
-    return on({ ...operation, inputs: { ...inputs, files } }, step(dropFiles, previous.files));
-});
+const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
+    step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
+);
+
+/** Removes the files that the program no longer lists, except those of the last successful run that `stays` selects. */
+export const dropFilesExcept = pipeline(
+    (operation: HostOperation, { previous }: FileChanges, stays: (path: string) => boolean) => {
+        const { inputs } = operation;
+        const kept = Object.entries(previous.files).filter(([path]) => stays(path));
+        const files = { ...Object.fromEntries(kept), ...inputs.files };
+        return on({ ...operation, inputs: { ...inputs, files } }, step(dropFiles, previous.files));
+    },
+);
 
 export const verifySwitched = pipeline(({ kind }: HostOperation, change: VersionChange) => [
     waitForRestarted,

@@ -1,77 +1,144 @@
-import type { Repair } from "../decide/plans/repair-plan";
-import type { Changes } from "../decide/tasks/changes";
+/**
+ * Every change to a running node (safety.md 36):
+ *
+ *     check → record the baseline → drain → change → prove → uncordon → verify → clear the record
+ */
+import { MkeError } from "../basics/errors";
+import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
+import { podNetworkDrift } from "../decide/host/pod-network";
+import { needsNoRepair } from "../decide/plans/repair-plan";
+import { markerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { refuseWhileVersionsMove } from "../stages/checks/check-versions";
-import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
-import { dropFiles, putFiles } from "../stages/files/program-files";
+import { overrideAdvice } from "../model/health";
+import { nodeNamed } from "../model/named";
+import type { Work } from "../model/turn";
+import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { takeBaseline } from "../stages/health/baseline";
+import { runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
+import { runVerification, waitForCommands } from "../stages/maintenance/commands";
+import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
+import { backUpBefore } from "../stages/membership/backup";
+import { cordonNode, liftOwnCordon } from "../stages/node/drain-node";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
+import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { noteSettings } from "../stages/record-operation";
-import { foreseeReinstall } from "../stages/service/foresee-reinstall";
-import type { ReinstallPlan } from "../stages/service/plan-reinstall";
-import { redirectKubelet } from "../stages/service/redirect-kubelet";
-import { commandDeadline } from "../stages/timing";
-import { whileUnavailable } from "./drain";
-import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
-import { repairNode } from "./reconcile-node";
-import { expectedReinstall, reinstallNode, RESTART_ONLY } from "./reinstall-node";
-import { rollBackUpgrade } from "./switch-version";
+import { recordTurn, releaseTurn } from "../stages/record-turn";
+import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
+import { checkBeforeUpdate, reinstallOf, type UpdateContext, updateContextOf } from "./before-update";
+import { changeNode } from "./change-node";
+import { drain, whileUnavailable } from "./drain";
+import { around, on, pipeline, step, type Steps } from "./pipeline";
+import { markExisting, startsK0s } from "./reconcile-node";
 
-/** Repairs a node and applies changed inputs. */
-export const updateNode = pipeline((_: HostOperation, { repair, changes, rollback }: NodeUpdate) => [
-    refuseWhileVersionsMove,
-    rollback === undefined
-        ? step(applyChanges, repair, changes)
-        : [
-              step(rollBackUpgrade, rollback, changes, repair.action === "start"),
-              step(applyChanges, { ...repair, action: "adopt" }, { ...changes, restart: false }),
-          ],
-]);
-
-const applyChanges = pipeline((operation: HostOperation, repair: Repair, changes: Changes) => {
-    const { previous, files, settings, restart, labels, taints } = changes;
-    const reinstall = settings === undefined ? undefined : expectedReinstall();
-    const redirected = new Result(repair.lostServer !== undefined);
-    const formerControllers = previous.cluster.controllers.map(({ host }) => host);
-    const redirectAndRepair: Steps<HostOperation> = [
-        repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers),
-        step(reinstallAndRepair, repair, reinstall, restart, redirected),
-    ];
+export const updateNode = pipeline((_: HostOperation, plan: NodeUpdate) => {
+    const context = updateContextOf(plan);
     return [
-        // New settings may refer to new files, and the old settings to files that are removed.
-        files && putFiles,
-        settings &&
-            reinstall && [
-                on(
-                    { ...operation, begunBefore: operation.begunBefore || files },
-                    reinstall.from(foreseeReinstall, settings),
-                ),
-                () => reinstall.value === undefined && noteSettings(operation, commandDeadline()),
-            ],
-        repair.isPreventive ? inOneTurn(operation, redirectAndRepair) : redirectAndRepair,
-        restart && warnUnlessRenewed,
-        files && step(dropFiles, previous.files),
-        labels && step(reconcileLabels, previous.labels),
-        taints && step(reconcileTaints, previous.taints),
+        plan.disruption === "none" ? refuseWhileVersionsMove : checkVersions,
+        step(checkBeforeUpdate, context),
+        step(applyUpdate, context),
     ];
 });
 
-/** Counts the node as unavailable once for all steps, some of which would otherwise wait for a turn of their own. */
-function inOneTurn(operation: HostOperation, steps: Steps<HostOperation>): Steps<HostOperation> {
-    const hasTurn: HostOperation = { ...operation, whileAway: (run) => run() };
-    return around<HostOperation>(whileUnavailable, on(hasTurn, steps));
+const applyUpdate = pipeline((operation: HostOperation, context: UpdateContext) => {
+    const { upgrade, maintenance, repair, changes, disruption, resumes } = context;
+    const { kind, clusterFacts, hostFacts, nodeName } = operation;
+    const work = workOf(context);
+    const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
+    const isUnavailable = work.length > 0 || reinstallOf(context)?.restart === true;
+    const needsProof =
+        isUnavailable || resumes || repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
+    const rebootsOnlyController = disruption === "reboot" && kind === "controller" && clusterFacts.members.length === 1;
+    // From here on, no error may claim that nothing was changed.
+    const begun = { ...operation, begunBefore: operation.begunBefore || needsProof || changes.files };
+    const turn = around<HostOperation>(
+        (_, run) => withNextStep(operation, work, run),
+        on(begun, step(takeTurn, context, work)),
+    );
+    return [
+        upgrade?.restart && isInService(operation) && runBeforeUpgrade,
+        // Before any change, so that a restored cluster has no cordon and no turn in progress.
+        upgrade?.isFirst ? step(backUpBefore, "upgrade") : rebootsOnlyController && step(backUpBefore, "reboot"),
+        !needsProof && on(begun, step(changeAndUncordon, context, [])),
+        needsProof && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
+        maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
+        () => rememberRemovedId(operation, changes.previous),
+        step(markExisting, needsProof || repair.action === "wait-ready"),
+    ];
+});
+
+/** What holds the other nodes back until this turn has completed. The repair of a node that was broken before holds none back. */
+function workOf(context: UpdateContext): Work[] {
+    const { upgrade, maintenance, repair } = context;
+    const restarts = needsNoRepair(repair) && (repair.isPreventive === true || reinstallOf(context)?.restart === true);
+    const work: Work[] = [];
+    if (upgrade !== undefined) work.push("upgrade");
+    if (maintenance !== undefined && maintenance.from !== "nothing") work.push("maintenance");
+    return work.length === 0 && restarts ? ["restart"] : work;
 }
 
-/** Settings come before the repair, because they may be what keeps the service from running. */
-const reinstallAndRepair = pipeline(
-    (_: HostOperation, repair: Repair, planned: ReinstallPlan | undefined, restart: boolean, redirected: boolean) => {
-        const reinstall = restart ? { ...(planned ?? RESTART_ONLY), restart } : planned;
-        const action = redirected ? "start" : repair.action;
-        if (reinstall === undefined) return step(repairNode, { ...repair, action });
-        const stopped = action === "start";
+const takeTurn = pipeline((operation: HostOperation, context: UpdateContext, work: readonly Work[]) => {
+    const { upgrade, staysOpen } = context;
+    const maintenance = work.includes("maintenance") ? context.maintenance : undefined;
+    const endsUpgrade = upgrade !== undefined || hasUnfinishedUpgrade(operation);
+    const { current } = markerOf(operation.hostFacts)?.maintenance ?? {};
+    return [
+        step(takeBaseline, { isUpgrade: endsUpgrade }),
+        upgrade && step(recordUpgrade, upgrade),
+        maintenance?.from === "commands" && recordMaintenance,
+        step(recordTurn, work),
+        maintenance && current !== undefined && current.bootId === undefined && waitForCommands,
+        context.drain && drain,
+        step(changeAndUncordon, context, [step(recordTurn, work), context.drain && cordonNode]),
+        // These follow the uncordon, because they may wait for pods on this node.
+        !staysOpen && [
+            waitForPendingChecks,
+            endsUpgrade && [runAfterUpgrade, completeUpgrade],
+            maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
+            step(releaseTurn, work),
+        ],
+    ];
+});
+
+const changeAndUncordon = pipeline(
+    ({ clusterFacts, nodeName }: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
+        const { previous, labels, taints } = context.changes;
+        const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
         return [
-            step(reinstallNode, reinstall, { stopped }),
-            step(repairNode, { ...repair, action: reinstall.restart || stopped ? "adopt" : action }),
+            step(changeNode, context, onNewNode),
+            labels && step(reconcileLabels, previous.labels),
+            taints && step(reconcileTaints, previous.taints),
+            !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) && liftOwnCordon,
         ];
     },
 );
+
+/** An interrupted upgrade may have left the node down or drained. A hook that waits for healthy storage could then never pass. */
+function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
+    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
+    return hostFacts.status.state === "answers" && !(CORDON_ANNOTATION in annotations);
+}
+
+const HOW_TO_UNDO =
+    "Commands under a new `maintenance.id` run on this node first. Removing `maintenance` returns it to service as it is, once it is healthy.";
+
+async function withNextStep(operation: HostOperation, work: readonly Work[], run: () => Promise<void>): Promise<void> {
+    try {
+        await run();
+    } catch (cause) {
+        if (!(cause instanceof MkeError)) throw cause;
+        const { nodeName } = operation;
+        const stopped = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
+        let error = cause;
+        if (work.includes("upgrade")) error = cause.advising(`${stopped} ${howToRevert(operation)}`, "upgrade-failed");
+        else if (work.includes("maintenance"))
+            error = cause.advising(`${stopped} ${HOW_TO_UNDO}`, "maintenance-failed");
+        else if (work.includes("restart")) error = cause.advising(stopped);
+        throw cause.topic === "system-pods" ? error.advising(overrideAdvice(nodeName)) : error;
+    }
+}
+
+function howToRevert({ kind, clusterFacts }: HostOperation): string {
+    return kind === "controller" && clusterFacts.members.length <= 2
+        ? "While this controller is down there is no API, so it must be repaired on the host first."
+        : "If no other node was upgraded, reverting `k0s.version` rolls this one back, provided that its data is still compatible.";
+}

@@ -6,6 +6,7 @@ import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
+import type { Disruption } from "../model/turn";
 import { controllersIn } from "../run/known-controllers";
 import { isStoredOnly, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
@@ -19,8 +20,9 @@ const RESTARTING = ["installFlags", "k0sConfig", "environment"];
 export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
     const has = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
-    const forSettings = has(...RESTARTING) ? `${RESTARTS}, unless it already has these settings` : undefined;
-    const restart = requestsRestart(old, news) ? RESTARTS : forSettings;
+    const restarts = requestsMaintenance(old, news) ? "k0s restarts" : RESTARTS;
+    const forSettings = has(...RESTARTING) ? `${restarts}, unless it already has these settings` : undefined;
+    const restart = requestsRestart(old, news) ? restarts : forSettings;
     const redirect = has("cluster") ? redirectEffect(old, news) : undefined;
     const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
         (effect) => effect !== undefined,
@@ -34,15 +36,28 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
 }
 
-export const RESTART_OF_TWO =
+const RESTART_OF_TWO =
     "with two controllers, etcd has no quorum while this one restarts: the API is down meanwhile, and stays down if k0s fails to " +
     "start. To avoid that, add a third controller first.";
 
-/** True if the program's changes may restart k0s. A repair does not count. */
-export function restartsK0s(old: NodeOutputs, news: Bag, changed: readonly string[]): boolean {
-    const mayReboot = requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never";
+const REBOOT_OF_ONE =
+    "this is the only controller: the API is down while it reboots, and stays down if the host does not come back. To avoid that, " +
+    "add two controllers in a separate `pulumi up` first.";
+
+/** The warning about an API outage. `voters`: how many controllers there are before the run, and in the program. */
+export function outageWarning(
+    disruption: Disruption,
+    voters: Readonly<Record<"before" | "declared", number | undefined>>,
+): string | undefined {
+    if (disruption === "reboot" && voters.before === 1) return REBOOT_OF_ONE;
+    return disruption !== "none" && voters.declared === 2 ? RESTART_OF_TWO : undefined;
+}
+
+/** The worst that the program's changes may do, judged without the host. A repair does not count. */
+export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonly string[]): Disruption {
+    if (requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never") return "reboot";
     const hasSettings = changed.some((input) => RESTARTING.includes(input));
-    return hasSettings || requestsRestart(old, news) || mayReboot || upgradeEffect(old, news) !== undefined;
+    return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
 }
 
 /** In a preview, a pool's `cluster` is unknown while its control plane changes. */
@@ -76,7 +91,7 @@ function maintenanceEffect(old: NodeOutputs, news: Bag): string | undefined {
     if (old.status === "joining" || !requestsMaintenance(old, news)) return undefined;
     const { commands, reboot } = bagOf(news["maintenance"]);
     const steps = [
-        isDrained(old.role, news["drain"]) ? "drained" : "not drained",
+        isDrained(old.role, news["drain"]) ? "drained if another Node can take its pods" : "not drained",
         Array.isArray(commands) ? `runs ${counted(commands.length, "command")}` : "may run commands",
         REBOOTS[String(reboot)] ?? "may be REBOOTED",
     ];

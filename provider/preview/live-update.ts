@@ -3,6 +3,7 @@ import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
 import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { successionOf } from "../operations/reconcile/remove-dead";
@@ -48,9 +49,9 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             };
             if (!report.checked(described, await checksOf(plan, unknown), circumstances)) return false;
             const isRemoval = plan.kind === "rebuild";
-            if (isRemoval ? plan.removal.steps.drain : plan.kind === "upgrade" && plan.drain) {
+            if (isRemoval ? plan.removal.steps.drain : plan.kind === "repair" && plan.drain) {
                 // A blocked upgrade is deferred before its drain.
-                const isTentative = plan.kind === "upgrade" && plan.blockers.length > 0;
+                const isTentative = plan.kind === "repair" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
                 const drain = { nodeName, settings, isRemoval };
@@ -60,7 +61,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 plan.kind === "repair" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
-                !plan.changes.restart
+                plan.disruption === "none"
             );
         },
     });
@@ -74,21 +75,24 @@ function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]):
             return `completes the interrupted join of ${nodeName}`;
         case "rebuild":
             return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
-        case "upgrade": {
-            const upgrade = [
-                ...(plan.keepsVersion ? [] : [`upgrades ${nodeName} from ${plan.from} to ${plan.to}`]),
-                ...(plan.maintenance ? [describeMaintenance(plan.maintenance, nodeName)] : []),
-            ].join(" and ");
-            if (plan.blockers.length === 0) return upgrade;
+        case "repair": {
+            const turn = describeTurn(plan, nodeName);
+            if (plan.blockers.length === 0) return turn;
             const when =
                 after.length === 0
                     ? "in a later run, because of"
                     : `once the changes to ${shortList(after)} have cleared`;
-            return `${upgrade} ${when} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
+            return `${turn} ${when} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
         }
-        case "repair":
-            if (plan.rollback !== undefined) return `rolls ${nodeName} back to ${plan.rollback.to}, if that is safe`;
-            if (plan.drift.length > 0) return `repairs ${nodeName}: ${plan.drift.join("; ")}`;
-            return `${nodeName} is healthy and can be updated`;
     }
+}
+
+function describeTurn({ upgrade, maintenance, rollback, repair: { drift } }: NodeUpdate, nodeName: string): string {
+    const work = [
+        upgrade && `upgrades ${nodeName} from ${upgrade.from} to ${upgrade.to}`,
+        rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,
+        maintenance && describeMaintenance(maintenance, nodeName),
+    ].filter((part) => part !== undefined);
+    if (work.length > 0) return work.join(" and ");
+    return drift.length > 0 ? `repairs ${nodeName}: ${drift.join("; ")}` : `${nodeName} is healthy and can be updated`;
 }

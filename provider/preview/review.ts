@@ -15,10 +15,10 @@ import { type NodeOutputs, resourceName } from "../state/outputs";
 import {
     effectOfReplacement,
     effectOfUpdate,
+    expectedDisruption,
     ignoredVersion,
+    outageWarning,
     REMOVAL_OF_LOST,
-    RESTART_OF_TWO,
-    restartsK0s,
     RETAINED,
 } from "./effects";
 import type { PlannedChange } from "./planned-change";
@@ -124,8 +124,13 @@ class Review {
         if (refusal !== undefined) throw refusal;
         const ignored = ignoredVersion(old, news);
         if (ignored !== undefined) logOf(news).line(`warning: ${ignored}`, "quiet");
-        if (restartsK0s(old, news, changed) && this.votersAround(old, news, []) === 2)
-            logOf(news).line(`warning: ${RESTART_OF_TWO}`, "quiet");
+        const before =
+            kind === "controller" ? new Set([old.host, ...listedIn({ ...old })].map(normalAddress)).size : undefined;
+        const outage = outageWarning(expectedDisruption(old, news, changed), {
+            before,
+            declared: this.votersAround(old, news, []),
+        });
+        if (outage !== undefined) logOf(news).line(`warning: ${outage}`, "quiet");
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(bagOf(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStoredOnly(changed))

@@ -1,4 +1,5 @@
 import { defined } from "../basics/defined";
+import { ACCEPT_DEGRADED } from "../model/health";
 import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { normalAddress, shareAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE } from "../model/intent";
@@ -54,7 +55,16 @@ export class Permissions {
 
 /** The hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
 export function namedUnreachable(): string[] {
-    return (process.env[REMOVE_UNREACHABLE] ?? "").split(/[\s,]+/).filter((host) => host !== "");
+    return listInEnvironment(REMOVE_UNREACHABLE);
+}
+
+/** The hosts and Node names that the user accepts in this run although they fail a health check. */
+export function namedDegraded(): string[] {
+    return listInEnvironment(ACCEPT_DEGRADED);
+}
+
+function listInEnvironment(name: string): string[] {
+    return (process.env[name] ?? "").split(/[\s,]+/).filter((host) => host !== "");
 }
 
 /** True if the user permits removing dead nodes in this run. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, isBag, isMissing } from "../model/bag";
 import type { Ticket } from "../model/bootstrap";
@@ -212,6 +213,13 @@ export class Program {
     /** Undefined until the engine has checked the resource. */
     intentOf(node: Named): Bag | undefined {
         return this.own(node)?.checked?.intent;
+    }
+
+    /** Undefined unless the program declares exactly these commands: a delete runs those in the state. */
+    hasSecretCommands(node: NodeInputs): boolean | undefined {
+        const { inputs, intent } = this.own(node)?.checked ?? {};
+        const isSecret = intent?.["hasSecretCommands"];
+        return typeof isSecret === "boolean" && isDeepStrictEqual(inputs?.["hooks"], node.hooks) ? isSecret : undefined;
     }
 
     lifecycleOf(node: Named): Lifecycle {

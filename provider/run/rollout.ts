@@ -8,11 +8,25 @@ export interface Participant {
     readonly nodeName: string;
     readonly kind: NodeKind;
     readonly log: Log;
+    /** Its state records a failed or interrupted update, so it goes before the others. */
+    readonly hasFailed: boolean;
 }
 
-type Phase = "queued" | "preparing" | "upgrading" | "blocked";
+/** The nodes that a node queues with for its turn. */
+export interface TurnQueue {
+    readonly group: string;
+    /** How many take their turns at a time. `canary`: one, and all others together once it has passed its proof. */
+    readonly limit: number | "canary";
+    /** The turn began in an earlier run. */
+    readonly resumes: boolean;
+}
 
-/** Orders the upgrades and the maintenance of one cluster within this process. The engine starts them in any order, and may never start some. */
+type Phase = "queued" | "preparing" | "changing" | "resuming" | "blocked";
+
+const IN_TURN: readonly Phase[] = ["changing", "resuming"];
+const ACTIVE: readonly Phase[] = ["queued", "preparing", ...IN_TURN];
+
+/** Orders the turns of one cluster within this process. The engine starts them in any order, and may never start some. */
 export class Rollout {
     /** The first node that failed. No further upgrade or restart of a healthy node starts in this run. */
     failedAt: string | undefined;
@@ -22,8 +36,8 @@ export class Rollout {
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();
     private readonly queues = new Queues();
-    /** By group of workers: the node that tries a restart ahead of the others, or true once a restart has succeeded. */
-    private readonly trials = new Map<string, string | true>();
+    /** The groups in which a node has passed its proof. */
+    private readonly proven = new Set<string>();
     private retirement: Promise<void> | undefined;
 
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
@@ -36,39 +50,36 @@ export class Rollout {
 
     /** Waits for a restarting controller, which may be the node's helper. */
     async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
-        await untilEnded(() => this.names(["upgrading"], "controller"), node.log);
+        await untilEnded(() => this.names(IN_TURN, isController), node.log);
         return this.inPhase(node, "preparing", action);
     }
 
-    /** Runs at most `limit` nodes of a group at a time: after all pending checks, and workers after controllers. */
-    upgrade<T>(node: Participant, group: string, limit: number, action: () => Promise<T>): Promise<T> {
+    /** Runs a node's turn: after the nodes that failed in an earlier run, after all pending checks, and workers after controllers. */
+    async turn<T>(node: Participant, { group, limit, resumes }: TurnQueue, action: () => Promise<T>): Promise<T> {
+        const goesFirst = (other: Participant): boolean =>
+            other.hasFailed && !node.hasFailed && other.kind === node.kind;
         const ahead = (): string[] => [
             ...this.names(["preparing"]),
-            ...(node.kind === "worker" ? this.names(["queued", "upgrading"], "controller") : []),
+            ...(isController(node) ? [] : this.names(["queued", ...IN_TURN], isController)),
         ];
         const waiting = (): void => node.log.line("waiting for its turn in the rollout");
-        return this.queues.run(group, limit, waiting, async () => {
+        const run = async (): Promise<T> => {
             await untilEnded(ahead, node.log);
-            return this.inPhase(node, "upgrading", action);
-        });
-    }
-
-    /** Returns at once for the first node of a group. The others wait until its restart has succeeded or it has called `endTrial`. */
-    async awaitTrial(group: string, { nodeName, log }: Pick<Participant, "nodeName" | "log">): Promise<void> {
-        const ahead = (): string[] => {
-            const first = this.trials.get(group) ?? nodeName;
-            this.trials.set(group, first);
-            return first === true || first === nodeName ? [] : [first];
+            return this.inPhase(node, resumes ? "resuming" : "changing", action);
         };
-        await untilEnded(ahead, log);
+        // A repair may need a turn while its node is being prepared.
+        this.phases.set(node, "queued");
+        await untilEnded(() => this.names(ACTIVE, goesFirst), node.log);
+        if (resumes) return this.queues.run(`resumed ${node.kind}`, 1, waiting, run);
+        if (limit !== "canary") return this.queues.run(group, limit, waiting, run);
+        const canary = await this.queues.run(group, 1, waiting, async () =>
+            this.proven.has(group) ? undefined : { result: await run() },
+        );
+        return canary === undefined ? run() : canary.result;
     }
 
-    /** Without a restart, the next node of the group goes first instead. */
-    endTrial(group: string, nodeName: string, result: "restarted" | "not restarted" | "failed"): void {
-        if (this.trials.get(group) !== nodeName) return;
-        if (result === "failed") this.stopAt(nodeName);
-        if (result === "not restarted") this.trials.delete(group);
-        else this.trials.set(group, true);
+    noteProven({ group }: TurnQueue): void {
+        this.proven.add(group);
     }
 
     /** All workers wait for one removal of the replaced controllers. */
@@ -80,8 +91,9 @@ export class Rollout {
         this.failedAt ??= nodeName;
     }
 
+    /** A resumed turn is not among them, so it holds the other nodes back until it has completed. */
     inProgress(): string[] {
-        return this.names(["upgrading"]);
+        return this.names(["changing"]);
     }
 
     noteProgress(): void {
@@ -91,7 +103,7 @@ export class Rollout {
 
     /** Waits only for updates that have already started. True if one has completed since `completed` had the value `since`. */
     async awaitProgress(node: Participant, since: number): Promise<boolean> {
-        const active = (): string[] => (this.completed > since ? [] : this.names(["queued", "preparing", "upgrading"]));
+        const active = (): string[] => (this.completed > since ? [] : this.names(ACTIVE));
         await this.inPhase(node, "blocked", () => untilEnded(active, node.log));
         return this.completed > since;
     }
@@ -100,17 +112,18 @@ export class Rollout {
         this.phases.set(node, phase);
         try {
             return await action();
-        } catch (error) {
-            this.stopAt(node.nodeName);
-            throw error;
         } finally {
             this.phases.set(node, "queued");
         }
     }
 
-    private names(phases: readonly Phase[], kind?: NodeKind): string[] {
+    private names(phases: readonly Phase[], matches: (node: Participant) => boolean = () => true): string[] {
         return [...this.phases]
-            .filter(([node, phase]) => phases.includes(phase) && (kind === undefined || node.kind === kind))
+            .filter(([node, phase]) => phases.includes(phase) && matches(node))
             .map(([{ nodeName }]) => nodeName);
     }
+}
+
+function isController({ kind }: Participant): boolean {
+    return kind === "controller";
 }

@@ -1,9 +1,12 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
 import type { Deadline } from "../basics/deadline";
+import { requireEngine } from "../basics/engine";
 import { CommandError, TimeoutError } from "../basics/errors";
 import { counted } from "../basics/text";
 import { unchanged } from "../decide/plans/refusal";
 import type { HookInputs, NodeInputs } from "../model/inputs";
-import { withoutSecrets } from "../model/secrets";
+import { commandOutput, withoutSecrets } from "../model/secrets";
 import type { Installation, Machine } from "./operation";
 import { type Limit, milestone, onlyWhere, stage } from "./stage";
 
@@ -11,6 +14,8 @@ type Hook = keyof HookInputs;
 
 const limit: Limit = ({ timeouts }) => timeouts.hook;
 const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => (machine.inputs.hooks[hook] ?? []).length > 0;
+
+const BUSY_INTERVAL = 2000;
 
 const SAME_AGAIN = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
 const FROM_STATE =
@@ -90,7 +95,7 @@ interface CommandList {
 
 /** A command is named by its position, because its text may hold a secret. */
 export async function runCommands(
-    { target, inputs, log }: Machine,
+    { target, inputs, log, hasSecretCommands }: Machine,
     commands: readonly string[],
     { stage, input, limit, advice }: CommandList,
     deadline: Deadline,
@@ -98,15 +103,35 @@ export async function runCommands(
     const failure = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
         const name = `${input}[${index}]`;
-        const { exitCode, output } = await target.runCommand(command, deadline).catch((error: unknown) => {
+        const { exitCode, output } = await runAlone(target, command, { stage, deadline }).catch((error: unknown) => {
             if (!(error instanceof TimeoutError)) throw error;
             throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
         });
-        const said = withoutSecrets(output, inputs);
+        const said = commandOutput(withoutSecrets(output, inputs), command, hasSecretCommands);
         if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: said });
         said.split("\n")
             .filter((line) => line.trim() !== "")
             .forEach((line) => log.line(`  ${name.slice(name.indexOf(".") + 1)}: ${line}`));
     }
     return counted(commands.length, "command");
+}
+
+/** A command outlives a dropped connection or a killed run. This waits for it, so that two copies never run at once. */
+export async function runAlone(
+    target: Host,
+    command: string,
+    { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
+): Promise<CommandResult> {
+    const what = "a command of an earlier attempt is still running";
+    for (;;) {
+        const result = await target.runCommand(command, deadline);
+        if (result !== "busy") return result;
+        if (deadline.remaining < 2 * BUSY_INTERVAL) {
+            const advice = `Wait for it, or end it: \`fuser -v ${COMMAND_LOCK}\` on the host shows its shell.`;
+            throw new CommandError({ stage, host: target.address, what, advice });
+        }
+        deadline.tell(what);
+        await sleep(BUSY_INTERVAL);
+        await requireEngine(stage);
+    }
 }

@@ -1,7 +1,9 @@
-import type { Host } from "../adapters/host";
+import type { Host, HostView } from "../adapters/host";
+import type { NodeInCluster } from "../decide/state/unfinished-turn";
 import type { RunBackups } from "../model/backups";
-import type { ClusterFacts } from "../model/cluster";
+import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
+import type { NodeHealth } from "../model/health";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStart } from "../model/kubelet-start";
@@ -40,6 +42,12 @@ export interface Operation {
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */
     readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
     readonly departures: () => Departures;
+    /** The host of another Node, if this run has its credentials. */
+    readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
+    /** The hosts and Node names in `PULUMI_MKE_ACCEPT_DEGRADED`. */
+    readonly accepted?: readonly string[];
+    /** Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a delete. */
+    readonly hasSecretCommands?: boolean | undefined;
 }
 
 /** What has happened so far. */
@@ -53,8 +61,6 @@ export interface Progress {
      * without keeping the resource in state.
      */
     hostChanged: boolean;
-    /** k0s was restarted, and the node has recovered. */
-    hasRestarted?: boolean;
     /** The k0s program on the host is one we put there; a removal takes it away again. */
     installedBinary: boolean;
     /** How this operation makes the machine a node, where it does; for state and the log. */
@@ -67,8 +73,12 @@ export interface Progress {
     maintenance?: MaintenanceRecord;
     /** The etcd member that joins, once it was seen; for state, where a join does not get to its end. */
     memberId?: bigint;
-    /** k0s's components whose pod on this Node was failing before k0s was started or restarted. */
-    failingBefore?: readonly string[];
+    /** The node's health before its first change, for the proof and the next marker. */
+    baseline?: NodeHealth;
+    /** The turn has completed, so the next marker has no baseline. */
+    isProven?: true;
+    /** The result of the latest proof. */
+    health?: NodeHealth;
     kubeletStart?: KubeletStart;
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
@@ -91,7 +101,10 @@ export interface HostOperation extends Operation {
 }
 
 /** What of an operation is about its machine alone, also where there is no cluster any more. */
-export interface Machine extends Pick<HostOperation, "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts"> {
+export interface Machine extends Pick<
+    HostOperation,
+    "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts" | "hasSecretCommands"
+> {
     /** No other controller remains, so this host may hold the only encryption key for the cluster's backups. */
     readonly isLastController?: boolean;
 }
@@ -108,4 +121,8 @@ export function hasMke({ clusterFacts }: Pick<Operation, "clusterFacts">): boole
 
 export function runsWorkloads({ inputs }: Pick<Operation, "inputs">): boolean {
     return inputs.role !== "controller";
+}
+
+export function nodeInCluster({ hostFacts, clusterFacts, nodeName, peerAddress }: HostOperation): NodeInCluster {
+    return { host: hostFacts, cluster: clusterFacts, nodeName, peerAddress };
 }

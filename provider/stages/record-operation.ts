@@ -94,6 +94,7 @@ function markerFor(
     const { flags = [], environment } = givenTo(operation);
     const files = filesNoted(operation);
     const maintenance = operation.progress.maintenance ?? ownMarker(operation)?.maintenance;
+    const { baseline = ownMarker(operation)?.baseline, isProven = false } = operation.progress;
     return {
         version: 1,
         owner: inputs.owner,
@@ -103,6 +104,7 @@ function markerFor(
         clusterId: cluster.helperFacts.clusterId,
         machineId: hostFacts.machineId,
         ...defined({ operation: record, put, environment, maintenance }),
+        ...(!isProven && record?.kind !== "add" && defined({ baseline })),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
@@ -166,14 +168,18 @@ export async function noteFiles(
     await noteAgain(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
 }
 
-/** Changes nothing else in the marker. */
+/** Writes the baseline and the maintenance record of `progress` to the marker, and changes nothing else there. */
+export function noteProgress(operation: Installation, deadline: Deadline): Promise<void> {
+    return noteAgain(operation, putOn(operation), deadline);
+}
+
 export async function noteMaintenance(
     operation: Installation,
     record: MaintenanceRecord,
     deadline: Deadline,
 ): Promise<void> {
     operation.progress.maintenance = record;
-    await noteAgain(operation, putOn(operation) ?? NOTHING_PUT, deadline);
+    await noteProgress(operation, deadline);
 }
 
 function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
@@ -186,7 +192,7 @@ function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
 }
 
 /** The marker as it is, with the operation that it says, but for that. */
-async function noteAgain(operation: Installation, put: PutOnHost, deadline: Deadline): Promise<void> {
+async function noteAgain(operation: Installation, put: PutOnHost | undefined, deadline: Deadline): Promise<void> {
     const { progress, hostFacts } = operation;
     const record = progress.marked === undefined ? markerOf(hostFacts)?.operation : progress.marked.record;
     progress.marked = { record, put };

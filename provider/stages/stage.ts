@@ -1,5 +1,7 @@
-import { Deadline } from "../basics/deadline";
+import { KubeError } from "../adapters/kube/errors";
+import { Deadline, type Look, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
+import { reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { LogLevel } from "../basics/log-levels";
 import { tellingProgress } from "../basics/progress";
@@ -86,6 +88,8 @@ type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Ar
 interface StageOptions {
     /** The stage completes or rolls back the one before it, so it starts even if the engine has exited (safety.md 18). */
     readonly belongsTogether?: boolean;
+    /** The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a failing webhook. */
+    readonly retriesApi?: boolean;
 }
 
 /**
@@ -101,12 +105,19 @@ function stagesAt(level: LogLevel) {
         name: string,
         limit: Limit,
         body: (operation: On, ...rest: Rest) => Promise<E>,
-        { belongsTogether = false }: StageOptions = {},
+        { belongsTogether = false, retriesApi = false }: StageOptions = {},
     ): Action<On, Given<Rest>, ValueOf<E>> => {
         const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
             if (!belongsTogether) await requireEngine(name);
-            const end = await logged(operation.log, { name, level }, deadlineOf(limit, operation.inputs), (deadline) =>
-                body(operation, ...([...args, deadline] as readonly unknown[] as Rest)),
+            const end = await logged(
+                operation.log,
+                { name, level },
+                deadlineOf(limit, operation.inputs),
+                (deadline) => {
+                    const attempt = (): Promise<E> =>
+                        body(operation, ...([...args, deadline] as readonly unknown[] as Rest));
+                    return retriesApi ? retryingApi(name, deadline, attempt) : attempt();
+                },
             );
             return (end instanceof Answer ? end.value : undefined) as ValueOf<E>;
         };
@@ -119,6 +130,19 @@ export const stage = stagesAt("debug");
 
 /** A step that an operator follows, such as a drain or a change of etcd's members. The default log shows its result. */
 export const milestone = stagesAt("normal");
+
+/** Other failures end the stage at once. After a lost connection, for example, the operation continues through another helper. */
+async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
+    const look = async (): Promise<Look<PromiseSettledResult<T>>> => {
+        const [result] = await Promise.allSettled([attempt()]);
+        const error: unknown = result.status === "rejected" ? result.reason : undefined;
+        const isTransient = error instanceof KubeError && error.retryable && !deadline.expired;
+        return isTransient ? { seen: reasonOf(error) } : { done: result };
+    };
+    const result = await waitFor({ stage: name, deadline, look });
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+}
 
 async function logged<E extends End>(
     log: Log,

@@ -3,7 +3,7 @@ import type { Bag } from "../model/bag";
 import type { GivenInputs } from "../model/inputs";
 import { PENDING_MAINTENANCE } from "../model/maintenance";
 import { withOldInputsSecret } from "./failed-update";
-import { inputsOf, type NodeOutputs } from "./outputs";
+import { inputsOf, type NodeOutputs, withAddedDrift } from "./outputs";
 
 export const DEFERRED_UPDATE = "an update of this node was deferred";
 
@@ -19,8 +19,15 @@ export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenIn
     return { ...given, ...Object.fromEntries(unapplied) };
 }
 
+/** A refresh cannot see that the program asks for more than the stored inputs, so it keeps the drift that records a deferral. */
+export function withDeferrals(found: NodeOutputs, stored: NodeOutputs): NodeOutputs {
+    return [DEFERRED_UPDATE, PENDING_MAINTENANCE]
+        .filter((line) => stored.drift.includes(line) && !found.drift.includes(line))
+        .reduce(withAddedDrift, found);
+}
+
 /** Call last: the result is in Pulumi's wire format. */
 export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
-    if (![DEFERRED_UPDATE, PENDING_MAINTENANCE].some((line) => outs.drift.includes(line))) return outs;
+    if (outs.drift.length === 0) return outs;
     return withOldInputsSecret({ ...outs }, { ...given }) as unknown as NodeOutputs;
 }

@@ -96,7 +96,7 @@ describe("restarting running nodes", function () {
         const errors = await Promise.all(update({ environment: { A: "1" } }).map((one) => one.then(String, String)));
         const [first] = restarted();
         assert.deepEqual(restarted(), [first, first]);
-        assert.match(errors.join("\n"), new RegExp(`the rollout stopped at ${first}`));
+        assert.match(errors.join("\n"), new RegExp(`The rollout has stopped at ${first}`));
     });
 
     it("predicts the refusal of every restart on a renamed host, but not of a taint", async () => {

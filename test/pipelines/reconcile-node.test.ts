@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { deleteStaleObject } from "../../provider/stages/membership/delete-objects";
 import { reconcileLabels } from "../../provider/stages/node/mark-node";
-import { reconcileNode, repairNode } from "../../provider/pipelines/reconcile-node";
+import { markExisting, reconcileNode, repairNode } from "../../provider/pipelines/reconcile-node";
 import { undoJoin } from "../../provider/pipelines/undo-join";
 import type { RepairAction } from "../../provider/decide/tables/mending";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
@@ -28,7 +28,8 @@ const START = ["c3 service enable controller", "c3 service start controller"];
 describe("repairing a node", () => {
     const repair = async (action: RepairAction): Promise<Scene> => {
         const node = world();
-        await repairNode(node.operation, { action, drift: [], uncordon: false, lookAgain: false });
+        await repairNode(node.operation, action);
+        await markExisting(node.operation, false);
         return node;
     };
     const expected: readonly (readonly [RepairAction, readonly string[], readonly string[]])[] = [

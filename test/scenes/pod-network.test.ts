@@ -134,6 +134,23 @@ describe("a worker's pod network", () => {
         assert.deepEqual((await refresh(repaired)).outs["drift"], []);
     });
 
+    it("is drift if a route to another node shadows it, and up deletes only that route", async () => {
+        const joined = await join();
+        sim.find("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
+        const drifted = await refresh(joined);
+        assert.deepEqual(drifted.outs["drift"], [
+            "the host routes the pod CIDR 10.244.1.0/24 of its own Node w1 to another node",
+        ]);
+        await up(drifted);
+        assert.deepEqual(sim.find("w1").routes, ["10.244.0.0/24"]);
+        assert.ok(!sim.events.some(({ what }) => what === "release-pod-addresses"));
+    });
+
+    it("fails a join if the host cannot reach its own pod", async () => {
+        sim.find("w1").routes = ["10.244.1.0/24"];
+        await assert.rejects(join(QUICK), /cannot reach a pod on its own Node/);
+    });
+
     it("is drift if it disagrees with the Node, and up restarts only kube-router and the pods", async () => {
         const joined = await join();
         const host = sim.find("w1");

@@ -106,8 +106,8 @@ export interface Host extends HostView {
 
     /** `k0s install controller|worker <flags>`; fails if the unit exists. `flags` hold no secrets. */
     installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void>;
-    /** Runs the program's own shell text as root. `output`: its last lines, without those that look like secrets. */
-    runCommand(command: string, deadline: Deadline): Promise<{ readonly exitCode: number; readonly output: string }>;
+    /** Runs the program's own shell text as root. Returns "busy" instead while another such command is running. */
+    runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy">;
     /** Whether the operating system asks for a reboot; undefined if it has no tool that tells. */
     isRebootRequired(deadline: Deadline): Promise<boolean | undefined>;
     /** Starts a reboot, which may close the connection before this returns. */
@@ -119,6 +119,8 @@ export interface Host extends HostView {
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
+    /** Deletes kube-router's routes to these CIDRs. */
+    deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
      * `k0s backup` on this controller, with the files that it leaves out: one archive (0600) in a directory (0700), that
@@ -222,4 +224,13 @@ export interface BackupArchive {
     readonly sha256: string;
     /** Of `files`, those that are no files on the host. */
     readonly without: readonly string[];
+}
+
+/** Locked while a hook or a maintenance command runs. */
+export const COMMAND_LOCK = "/run/pulumi-mke-command.lock";
+
+export interface CommandResult {
+    readonly exitCode: number;
+    /** The last lines, without those that look like secrets. */
+    readonly output: string;
 }

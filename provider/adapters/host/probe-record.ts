@@ -55,6 +55,7 @@ const KEYS: Readonly<Record<string, Count>> = {
     file: "many",
     "router-config-b64": "maybe",
     "router-gateway": "many",
+    "router-route": "many",
     "k0sctl-lock": "many",
     end: "once",
 };

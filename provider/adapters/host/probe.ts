@@ -2,6 +2,7 @@ import { X509Certificate, createHash } from "node:crypto";
 import { defined } from "../../basics/defined";
 import { CommandError, messageOf } from "../../basics/errors";
 import { allPrintable } from "../../basics/text";
+import { isNodeHealth } from "../../model/health";
 import type { NodeKind } from "../../model/inputs";
 import { certificatesOf } from "./certificate-expiry";
 import { etcdIdsIn } from "./etcd-data";
@@ -116,6 +117,7 @@ function parseMarker(text: string): HostMarker {
     if (marker.files !== undefined) checkTexts("files", Object.values(marker.files));
     if (marker.maintenance !== undefined && !isMaintenanceRecord(marker.maintenance))
         throw new Error("maintenance is malformed");
+    if (marker.baseline !== undefined && !isNodeHealth(marker.baseline)) throw new Error("baseline is malformed");
     return marker as HostMarker;
 }
 
@@ -300,7 +302,8 @@ function podNetwork(record: ProbeRecord): PodNetwork | undefined {
     const config = record.base64("router-config-b64");
     if (config === undefined) return undefined;
     const { ranges = [] } = parseRouterConfig(config.toString()) ?? {};
-    return { ranges, gateways: record.all("router-gateway").filter(isCidr) };
+    const routes = record.all("router-route").filter(isCidr);
+    return { ranges, gateways: record.all("router-gateway").filter(isCidr), ...(routes.length > 0 && { routes }) };
 }
 
 function k0sctlLock(record: ProbeRecord): HostFacts["k0sctlLock"] {

@@ -56,6 +56,7 @@ export const PROGRAM_NAMES = [
     "reboot-required",
     "reboot",
     "release-pod-addresses",
+    "delete-pod-routes",
 ] as const;
 
 export type ProgramName = (typeof PROGRAM_NAMES)[number];

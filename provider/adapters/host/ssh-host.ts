@@ -8,17 +8,19 @@ import { ROUTER_BRIDGE } from "../../model/pod-network";
 import type { HttpProxy } from "../../model/proxy";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { backupValues, parseBackupAnswer } from "./backup-answer";
-import type {
-    BackupArchive,
-    BackupRequest,
-    CleanUpAnswer,
-    DirsToEmpty,
-    ExpectedContent,
-    Host,
-    ResetAnswer,
-    RestoreRequest,
-    ServiceAction,
-    TokenRequest,
+import {
+    type BackupArchive,
+    type BackupRequest,
+    type CleanUpAnswer,
+    COMMAND_LOCK,
+    type CommandResult,
+    type DirsToEmpty,
+    type ExpectedContent,
+    type Host,
+    type ResetAnswer,
+    type RestoreRequest,
+    type ServiceAction,
+    type TokenRequest,
 } from "./index";
 import { joinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine";
@@ -175,13 +177,12 @@ class SshHost extends SshView implements Host {
         await this.change("install-service", values, "installing the service", "k0s install failed", deadline);
     }
 
-    async runCommand(
-        command: string,
-        deadline: Deadline,
-    ): Promise<{ readonly exitCode: number; readonly output: string }> {
+    async runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy"> {
         const stage = "running a command";
-        const answer = (await this.change("run-command", { COMMAND: command }, stage, "failed", deadline)).toString();
-        return this.exitAndOutput(stage, answer);
+        const answer = (
+            await this.change("run-command", { COMMAND: command, LOCK_FILE: COMMAND_LOCK }, stage, "failed", deadline)
+        ).toString();
+        return answer === "busy" ? answer : this.exitAndOutput(stage, answer);
     }
 
     async isRebootRequired(deadline: Deadline): Promise<boolean | undefined> {
@@ -208,6 +209,11 @@ class SshHost extends SshView implements Host {
             GATEWAYS: lines(gateways, this.address),
         };
         await this.change("release-pod-addresses", values, "releasing the old pod addresses", "failed", deadline);
+    }
+
+    async deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void> {
+        const values = { CIDRS: lines(cidrs, this.address) };
+        await this.change("delete-pod-routes", values, "deleting the old pod routes", "failed", deadline);
     }
 
     async backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive> {

@@ -78,7 +78,7 @@ export interface Kube {
 /** Workloads of the `kube-system` namespace. */
 export interface KubeSystem {
     podsOn(nodeName: string): Promise<readonly SystemPod[]>;
-    /** By the name of their Node. */
+    /** Only those of `kube-system`, by the name of their Node. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
     /** Creates a pod of the component `PROBE` on a Node. A pod of that name may exist already. */
     createProbe(name: string, nodeName: string, image: string): Promise<void>;

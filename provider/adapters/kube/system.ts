@@ -10,7 +10,7 @@ import { COMPONENT_LABEL, probePod } from "./probe-pod";
 const NAMESPACE = "kube-system";
 const CONFLICT = 409;
 const PODS = "/api/v1/namespaces/kube-system/pods";
-const DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets";
+const DAEMON_SETS = "/apis/apps/v1/daemonsets";
 const STACK_LABEL = "k0s.k0sproject.io/stack";
 const STARTING = ["ContainerCreating", "PodInitializing"];
 
@@ -18,7 +18,9 @@ export class SystemClient implements KubeSystem {
     constructor(private readonly calls: Calls) {}
 
     async podsOn(nodeName: string): Promise<readonly SystemPod[]> {
-        const pods = await this.calls.listAt(PODS, parseSystemPod, { fieldSelector: `spec.nodeName=${nodeName}` });
+        const pods = await this.calls.listAt("/api/v1/pods", parseSystemPod, {
+            fieldSelector: `spec.nodeName=${nodeName}`,
+        });
         return pods.filter((pod) => pod !== undefined);
     }
 
@@ -54,21 +56,28 @@ export class SystemClient implements KubeSystem {
     }
 }
 
-/** undefined for a pod that has completed, except a probe, which must be found to be deleted. */
+function qualified(namespace: string | undefined, name: string): string {
+    return namespace === undefined || namespace === NAMESPACE ? name : `${namespace}/${name}`;
+}
+
+/** undefined for an application's pod, and for a pod that has completed, except a probe, which must be found to be deleted. */
 export function parseSystemPod(json: unknown): SystemPod | undefined {
-    const { name, phase, mirror, labels, deleting, ready = false } = parsePod(json);
-    const label = labels?.[COMPONENT_LABEL];
+    const { name: ownName, namespace, phase, mirror, labels, deleting, ready = false } = parsePod(json);
+    const name = qualified(namespace, ownName);
+    const label = namespace === NAMESPACE ? labels?.[COMPONENT_LABEL] : undefined;
     if (phase === "Succeeded" && label !== PROBE) return undefined;
     const pod = Fields.of(json);
     const status = pod.inner("status");
     const containers = status.list("containerStatuses");
     const owners = pod.inner("metadata").list("ownerReferences");
     const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
+    if (namespace !== NAMESPACE && daemonSet === undefined) return undefined;
     const changed = conditionOf(status, "Ready")?.time("lastTransitionTime");
     const restarts = containers.flatMap(restartOf);
     return {
         name,
-        component: label === PROBE || (mirror && label === BALANCER) ? label : daemonSet,
+        component:
+            label === PROBE || (mirror && label === BALANCER) ? label : daemonSet && qualified(namespace, daemonSet),
         deleting,
         ready,
         readySince: changed === undefined ? undefined : Date.parse(changed),
@@ -76,7 +85,7 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
         restartedAt: restarts.length === 0 ? undefined : Math.max(...restarts.map(({ at }) => at)),
         ...(restarts.length > 0 && { crashedAfter: Math.max(...restarts.map(({ crashedAfter }) => crashedAfter)) }),
         fault: faultOf(name, status),
-        ...defined({ address: status.text("podIP") || undefined }),
+        ...(pod.inner("spec").flag("hostNetwork") !== true && defined({ address: status.text("podIP") || undefined })),
         ...(phase === "Failed" && { hasFailed: true }),
     };
 }
@@ -128,7 +137,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
     const variables = spec.list("containers").flatMap((container) => container.list("env"));
     const apiHost = variables.find((one) => one.text("name") === "KUBERNETES_SERVICE_HOST")?.text("value");
     return {
-        name: metadata.needed("name"),
+        name: qualified(metadata.text("namespace"), metadata.needed("name")),
         ownedByK0s: metadata.map("labels")[STACK_LABEL] !== undefined,
         rollingOut: (status.integer("updatedNumberScheduled") ?? 0) < (status.integer("desiredNumberScheduled") ?? 0),
         images: spec.list("containers").flatMap((container) => container.text("image") ?? []),

@@ -30,12 +30,21 @@ export function staleNetwork(network: PodNetwork | undefined, node: Subject | un
 /** Whether the network disagrees with the Node, or may do so once the Node has registered and has its CIDRs. */
 export function mayHaveStaleNetwork(network: PodNetwork | undefined, node: Subject | undefined): boolean {
     if (network === undefined || network.ranges.length + network.gateways.length === 0) return false;
-    return node === undefined || assignedCidrs(node).length === 0 || staleNetwork(network, node) !== undefined;
+    return node === undefined || assignedCidrs(node).length === 0 || podNetworkDrift(network, node).length > 0;
 }
 
 export function podNetworkDrift(network: PodNetwork | undefined, node: Subject | undefined): string[] {
     const stale = staleNetwork(network, node);
-    return stale === undefined || node === undefined ? [] : [describeStale(stale, node)];
+    if (node === undefined) return [];
+    const routes = staleRoutes(network, node).map(
+        (cidr) => `the host routes the pod CIDR ${cidr} of its own Node ${node.name} to another node`,
+    );
+    return [...(stale === undefined ? [] : [describeStale(stale, node)]), ...routes];
+}
+
+/** Routes to the node that had this Node's CIDR before, such as a controller lost before a restore. They shadow the bridge. */
+export function staleRoutes(network: PodNetwork | undefined, node: Subject): string[] {
+    return (network?.routes ?? []).filter((cidr) => assignedCidrs(node).some((own) => isSameNetwork(own, cidr)));
 }
 
 export function describeStale({ ranges, gateways }: PodNetwork, node: Subject): string {

@@ -7,19 +7,11 @@ import { recordedControllers } from "../state/recorded-nodes";
 import type { Facts, Plan } from "../tasks/facts";
 import { withoutNodes } from "./predecessors";
 
-/** The change has to wait. This is decided again under the lock, while no other controller joins or leaves. */
-export interface Blocked extends Plan {
-    readonly kind: "blocked";
-    readonly what: string;
-    /** A controller's join would lift it. */
-    readonly awaitsJoin?: true;
-}
-
 /**
  * Holds back the restart of one of two voters if the program declares a third: the restart would stop etcd, and a failed start would
  * leave no API through which to repair it (safety.md 8). `plan`: the plan that restarts the controller.
  */
-export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): Blocked | undefined {
+export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): string | undefined {
     const cluster = withoutNodes(facts.cluster, removeFirst);
     const isVoting = tracesOf(facts.state, cluster).member?.health === "healthy";
     const declared = declaredControllers(facts);
@@ -31,8 +23,7 @@ export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): 
         host === undefined ? members.some((member) => member.owner === owner) : shareAddress([host], addresses);
     const pending = declared.filter((node) => !hasJoined(node)).map(({ owner, host }) => host ?? partsOf(owner).name);
     if (pending.length === 0) return undefined;
-    const what = `restarting one of two voters would stop etcd, so ${shortList(pending)} must join first`;
-    return { kind: "blocked", what, awaitsJoin: true, lookAgain: false };
+    return `restarting one of two voters would stop etcd, so ${shortList(pending)} must join first`;
 }
 
 /** The controllers of the program that belong to this node's cluster, or are meant to. */
@@ -46,8 +37,4 @@ function declaredControllers({ inputs, cluster, run }: Facts): DeclaredNode[] {
             (typeof component === "string" && node.component === component) ||
             (node.host !== undefined && shareAddress([node.host], listed)),
     );
-}
-
-export function awaitsJoin(plan: Plan): boolean {
-    return "awaitsJoin" in plan;
 }

@@ -1,17 +1,10 @@
-import { memberAt } from "../../model/addresses";
+import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { type NodeInputs, kindOf } from "../../model/inputs";
-import { MAINTENANCE_ANNOTATION, type Maintenance, requestsMaintenance } from "../../model/maintenance";
-import { nodeNamed } from "../../model/named";
+import { digestOfId, type Maintenance, requestedIds, requestsMaintenance } from "../../model/maintenance";
+import type { DeclaredNode } from "../../model/manifest";
+import { OWNER_ANNOTATION } from "../host/names";
 import { markerOf } from "../state/identity";
-import { refuseRenamingRestart } from "../state/renamed";
-import {
-    blockersOf,
-    canMovePods,
-    installedVersion,
-    isSettled,
-    type Upgrade,
-    type UpgradeSituation,
-} from "./plan-upgrade";
+import { type NodeInCluster, ownUnfinishedWork } from "../state/unfinished-turn";
 import { type Refusal, refuse } from "./refusal";
 
 export const PLANNING_MAINTENANCE = "planning the maintenance";
@@ -19,32 +12,14 @@ export const PLANNING_MAINTENANCE = "planning the maintenance";
 /** How many completed IDs a host remembers. */
 const REMEMBERED_IDS = 20;
 
-export type MaintenanceSituation = Omit<UpgradeSituation, "target"> & {
-    readonly inputs: Pick<NodeInputs, "maintenance">;
+export interface MaintenanceSituation extends NodeInCluster {
+    readonly inputs: NodeInputs;
     /** The inputs of the node's last successful run. */
     readonly previous: Pick<NodeInputs, "maintenance">;
-};
-
-/** Adds what is left of the maintenance to the node's upgrade, so that both share one drain (safety.md 34). */
-export function withMaintenance(
-    situation: MaintenanceSituation,
-    upgrade: Upgrade | undefined,
-): Upgrade | Refusal | undefined {
-    const maintenance = remainingMaintenance(situation);
-    const plan = maintenance && (upgrade ?? withoutNewVersion(situation));
-    if (maintenance === undefined || plan === undefined) return upgrade;
-    if (!isDisruptive(maintenance)) return { ...plan, maintenance };
-    const refusal = refuseRenamingRestart(situation.host, situation.nodeName) ?? refuseUnprovableReboot(situation);
-    if (refusal !== undefined) return { ...refusal, stage: PLANNING_MAINTENANCE };
-    return {
-        ...plan,
-        maintenance,
-        drain: canMovePods(situation),
-        blockers: plan.restart ? plan.blockers : blockersOf(situation),
-    };
+    readonly declared: readonly DeclaredNode[];
 }
 
-function refuseUnprovableReboot({ host, inputs }: MaintenanceSituation): Refusal | undefined {
+export function refuseUnprovableReboot({ host, inputs }: MaintenanceSituation): Refusal | undefined {
     if (host.bootId !== undefined || inputs.maintenance?.reboot === "never") return undefined;
     const refusal = refuse("the host has no /proc/sys/kernel/random/boot_id, so a reboot could not be proven", []);
     return { ...refusal, advice: 'Set `maintenance.reboot: "never"` for this node.' };
@@ -61,44 +36,46 @@ export function isDisruptive(maintenance: Maintenance | undefined): boolean {
     return maintenance?.from === "commands" || maintenance?.from === "reboot";
 }
 
-/** Undefined if the node needs an ordinary repair first. */
-function withoutNewVersion(situation: MaintenanceSituation): Upgrade | undefined {
-    const { host, inputs } = situation;
-    const [version, binary] = [installedVersion(host), host.units[kindOf(inputs.role)]?.args[0]];
-    if (version === undefined || binary === undefined || !isSettled(situation)) return undefined;
-    return {
-        ...{ kind: "upgrade", keepsVersion: true, from: version, to: version, binary },
-        ...{ restart: false, drain: false, isFirst: false, blockers: [] },
-    };
-}
-
-function remainingMaintenance(situation: MaintenanceSituation): Maintenance | undefined {
+/** What is left of the node's maintenance (safety.md 34). */
+export function planMaintenance(situation: MaintenanceSituation): Maintenance | undefined {
     const { host, inputs, previous } = situation;
     const { maintenance: wanted } = inputs;
     const { done = [], current } = markerOf(host)?.maintenance ?? {};
     // With the stored ID among them, reverting the program to it maintains no node again.
-    const ids = [...done, previous.maintenance?.id, wanted?.id].filter((id) => id !== undefined);
-    const completed = { done: [...new Set(ids)].slice(-REMEMBERED_IDS) };
+    const completed = { done: withIds(done, previous.maintenance?.id, wanted?.id) };
     const isRequested = requestsMaintenance(previous, inputs);
     if (wanted !== undefined && wanted.id === current?.id) {
         if (current.bootId === undefined) return { from: "commands", completed };
         const mayReboot = wanted.reboot !== "never" && current.bootId === host.bootId;
         return { from: mayReboot ? "reboot" : "verify", completed };
     }
-    if (wanted !== undefined && isRequested && !done.includes(wanted.id)) return { from: "commands", completed };
-    if (hasUnfinishedMaintenance(situation)) return { from: "release", completed };
+    if (wanted !== undefined && isRequested && !done.includes(wanted.id) && !predatesNode(situation, done))
+        return { from: "commands", completed };
+    if (ownUnfinishedWork(situation).includes("maintenance")) return { from: "release", completed };
     return isRequested ? { from: "nothing", completed } : undefined;
 }
 
-/** A restored backup can bring the annotation back without the host's record. */
-export function hasUnfinishedMaintenance({
-    host,
-    cluster,
-    nodeName,
-    peerAddress,
-}: Pick<UpgradeSituation, "host" | "cluster" | "nodeName" | "peerAddress">): boolean {
-    const member = memberAt(cluster.members, peerAddress);
-    const object = member && cluster.etcdMembers.find(({ memberId }) => memberId === member.id);
-    const { annotations = {} } = nodeNamed(cluster.nodes, nodeName) ?? object ?? {};
-    return markerOf(host)?.maintenance?.current !== undefined || MAINTENANCE_ANNOTATION in annotations;
+export function withIds(ids: readonly string[], ...more: readonly (string | undefined)[]): string[] {
+    return [...new Set([...ids, ...more])].filter((id) => id !== undefined).slice(-REMEMBERED_IDS);
+}
+
+/**
+ * True if the program reverts to an ID from before this node was created. For example, a worker joins while its pool goes from "jan" to
+ * "feb". Only its siblings know that "jan" came first.
+ */
+function predatesNode(situation: MaintenanceSituation, done: readonly string[]): boolean {
+    const [first = situation.previous.maintenance?.id] = done;
+    const wanted = situation.inputs.maintenance?.id;
+    if (first === undefined || wanted === undefined) return false;
+    return siblingsOf(situation)
+        .map(requestedIds)
+        .some((ids) => ids.slice(0, Math.max(ids.indexOf(digestOfId(first)), 0)).includes(digestOfId(wanted)));
+}
+
+function siblingsOf({ cluster, declared, inputs }: MaintenanceSituation): readonly (NodeObject | EtcdMemberObject)[] {
+    if (inputs.role === "controller") return cluster.etcdMembers;
+    const ofKind = declared.filter(({ kind }) => kind === kindOf(inputs.role));
+    const { component } = ofKind.find(({ owner }) => owner === inputs.owner) ?? {};
+    const owners = new Set(ofKind.filter((one) => one.component === component).map(({ owner }) => owner));
+    return cluster.nodes.filter(({ annotations }) => owners.has(annotations[OWNER_ANNOTATION] ?? ""));
 }

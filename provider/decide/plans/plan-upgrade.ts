@@ -1,39 +1,21 @@
-import { memberAt, shareAddress } from "../../model/addresses";
-import type { ClusterFacts, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { type NodeInputs, kindOf } from "../../model/inputs";
-import { isOlder, isBeforeMinor, minorOf, minorsBehind } from "../../model/k0s-version";
-import { type Maintenance, MAINTENANCE_ANNOTATION } from "../../model/maintenance";
-import { nodeNamed } from "../../model/named";
-import { REPORTS_VERSION, upgradePathProblem, type Upgrader, UPGRADING_ANNOTATION } from "../../model/upgrade";
-import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
-import { identityOf } from "../host/taints";
-import { clusterProblems, describeMember, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
+import { kindOf } from "../../model/inputs";
+import { isBeforeMinor, isOlder, minorOf } from "../../model/k0s-version";
+import { REPORTS_VERSION, upgradePathProblem, type Upgrader } from "../../model/upgrade";
+import { describeMember } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
-import { awayIn, mostAway } from "../state/pool";
-import { refuseRenamingRestart } from "../state/renamed";
+import type { NodeInCluster } from "../state/unfinished-turn";
 import { refuse, type Refusal } from "./refusal";
-import type { Repair } from "./repair-plan";
+import { needsNoRepair, type Repair } from "./repair-plan";
 
-export interface UpgradeSituation {
+export interface UpgradeSituation extends NodeInCluster {
     readonly target: string;
-    readonly inputs: Upgrader & Pick<NodeInputs, "pool" | "preflight" | "waitFor">;
-    readonly host: HostFacts;
-    readonly cluster: ClusterFacts;
-    readonly nodeName: string;
-    readonly peerAddress: string;
+    readonly inputs: Upgrader;
     readonly repair: Repair;
     /** The program also changes k0s's flags, environment or configuration. */
     readonly changesSettings: boolean;
-    /** Nodes that this run is upgrading right now. */
-    readonly inProgress: readonly string[];
-    /** Nodes that this run removes. They hold up no upgrade, unless a rule needs them gone. */
-    readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
-
-/** A node's turn in a rollout. It has no `target` if the version stays. */
-type Turn = Omit<UpgradeSituation, "target"> & Partial<Pick<UpgradeSituation, "target">>;
 
 export interface VersionChange {
     readonly from: string;
@@ -46,15 +28,8 @@ export interface Upgrade extends VersionChange {
     readonly kind: "upgrade";
     /** False if an interrupted run has already started the target version. */
     readonly restart: boolean;
-    readonly drain: boolean;
     /** No controller runs the target yet. */
     readonly isFirst: boolean;
-    /** Maintenance that shares the upgrade's turn and drain. */
-    readonly maintenance?: Maintenance;
-    /** The node takes its turn for the maintenance alone. */
-    readonly keepsVersion?: true;
-    /** Why the upgrade must wait. These are never errors: Pulumi would not reach the repair or delete that clears them. */
-    readonly blockers: readonly Problem[];
 }
 
 export const PLANNING_UPGRADE = "planning the upgrade";
@@ -71,15 +46,8 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     if (from === undefined || binary === undefined || !isDue(situation, from)) return undefined;
     const problem = upgradeProblem(situation, from);
     if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: PLANNING_UPGRADE };
-    const restart = running !== to;
-    const renamed = restart ? refuseRenamingRestart(host, situation.nodeName) : undefined;
-    if (renamed !== undefined) return { ...renamed, stage: PLANNING_UPGRADE };
-    return {
-        ...{ kind: "upgrade", from, to, binary, restart },
-        drain: from !== to && running !== undefined && canMovePods(situation),
-        isFirst: inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to),
-        blockers: restart ? blockersOf(situation) : [],
-    };
+    const isFirst = inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to);
+    return { kind: "upgrade", from, to, binary, restart: running !== to, isFirst };
 }
 
 /** The version that runs, or else the one that would start. */
@@ -87,7 +55,7 @@ export function installedVersion({ status, binary }: HostFacts): string | undefi
     return status.state === "answers" ? status.version : binary?.version;
 }
 
-function resumes({ host }: Turn): boolean {
+function resumes({ host }: UpgradeSituation): boolean {
     return markerOf(host)?.operation?.kind === "upgrade";
 }
 
@@ -99,10 +67,9 @@ function isDue(situation: UpgradeSituation, from: string): boolean {
 }
 
 /** The node is healthy and marked, and no operation on it is unfinished. */
-export function isSettled({ host, repair }: Turn): boolean {
+export function isSettled({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
     const marker = markerOf(host);
-    const isHealthy = repair.action === "nothing" || repair.action === "adopt";
-    return isHealthy && marker !== undefined && marker.operation === undefined;
+    return needsNoRepair(repair) && marker !== undefined && marker.operation === undefined;
 }
 
 /** Why a node may not move from this version to the target, by an upgrade or by joining. */
@@ -128,83 +95,4 @@ export function upgradeProblem(
         behind &&
         `Node ${behind.name} would be more than ${KUBELET_SKEW} minor versions behind; upgrade or replace it first`
     );
-}
-
-export function blockersOf(situation: Turn): Problem[] {
-    const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
-    const isWorker = inputs.role === "worker";
-    const own = isWorker ? undefined : memberAt(cluster.members, peerAddress);
-    const hasBegun = resumes(situation) || markerOf(situation.host)?.maintenance?.current !== undefined;
-    const ignoresWorkers = !isWorker || inputs.pool !== undefined || hasBegun;
-    const exempt = {
-        nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
-        memberIds: own === undefined ? departing.memberIds : [own.id],
-        ...(ignoresWorkers && { notReadyWorkers: Infinity }),
-    };
-    const waits = [
-        ...(isWorker ? olderControllers(situation) : []),
-        ...(hasBegun ? [] : unfinished(situation, "upgrade", UPGRADING_ANNOTATION)),
-        ...(hasBegun ? [] : unfinished(situation, "maintenance", MAINTENANCE_ANNOTATION)),
-        ...exhaustedPool(situation),
-    ];
-    return [
-        ...waits.map((what) => ({ what, transient: false })),
-        ...clusterProblems(cluster, withNodeTolerance(exempt, inputs)),
-    ];
-}
-
-/** A departing controller counts only if it is a minor version behind: Kubernetes allows any skew between patch releases. */
-function olderControllers({ cluster, target, departing }: Turn): string[] {
-    if (target === undefined) return [];
-    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
-    const oldest =
-        controllerVersions(cluster).find((version) => minorsBehind(version, target) > 0) ??
-        controllerVersions({ ...cluster, members: staying }).find((version) => isOlder(version, target));
-    return oldest === undefined ? [] : [`controllers are upgraded first, and one still runs ${oldest}`];
-}
-
-/** A failed or interrupted turn stops the rollout, also in later runs. Controllers never wait for workers. */
-function unfinished(
-    { cluster, inputs, nodeName, inProgress, departing }: Turn,
-    work: string,
-    annotation: string,
-): string[] {
-    const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
-    const isUnfinished = ({ name, annotations }: Pick<NodeObject, "name" | "annotations">): boolean =>
-        annotation in annotations && !exempt.includes(name);
-    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
-    const nodes = cluster.nodes
-        .filter(isUnfinished)
-        .filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers));
-    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
-    const controllers = cluster.etcdMembers
-        .filter(isUnfinished)
-        .filter(({ memberId }) => staying.some(({ id }) => id === memberId));
-    return [...nodes.map(({ name }) => `Node ${name}`), ...controllers.map(({ name }) => `controller ${name}`)].map(
-        (subject) => `the ${work} of ${subject} has not completed`,
-    );
-}
-
-function exhaustedPool({ inputs: { pool }, cluster: { nodes }, nodeName, inProgress, departing }: Turn): string[] {
-    if (pool === undefined) return [];
-    const unavailable = awayIn(pool.name, nodes).filter(
-        (name) => ![...inProgress, ...departing.nodeNames].includes(name),
-    );
-    return unavailable.length < mostAway(pool, nodeName, nodes)
-        ? []
-        : [`maxUnavailable is used up by ${unavailable.join(", ")}`];
-}
-
-/** Without another Node for the pods, a drain only causes an outage. Nodes that are temporarily unavailable still count. */
-export function canMovePods({ cluster: { nodes }, nodeName }: Turn): boolean {
-    const own = nodeNamed(nodes, nodeName);
-    if (own === undefined) return false;
-    const isTolerated = ({ key, effect }: NodeTaint): boolean =>
-        effect === "PreferNoSchedule" ||
-        key.startsWith("node.kubernetes.io/") ||
-        own.taints.some((taint) => taint.key === key);
-    const takesPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
-        (!unschedulable || CORDON_ANNOTATION in annotations) &&
-        taints.every((taint) => isTolerated(taint) || identityOf(taint) === annotations[EVICT_TAINT_ANNOTATION]);
-    return nodes.some((node) => node !== own && takesPods(node));
 }

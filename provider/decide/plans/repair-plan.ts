@@ -98,3 +98,8 @@ export function failingAs({ what, evidence, topic, lookAgain, advice }: Refusal)
 export function failing(drift: readonly string[], topic: Topic | undefined): Repair {
     return { ...QUIET, drift, action: "fail", ...defined({ topic }) };
 }
+
+/** The node works, so a restart interrupts it instead of repairing it. */
+export function needsNoRepair({ action, isPreventive }: Repair): boolean {
+    return isPreventive === true || action === "nothing" || action === "adopt";
+}

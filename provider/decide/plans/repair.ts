@@ -1,4 +1,6 @@
 import { memberIdIn } from "../../model/cluster";
+import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE } from "../../model/turn";
+import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
 import type { RepairAction } from "../tables/mending";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf, type NodeKind } from "../../model/inputs";
@@ -20,7 +22,6 @@ import { withRedirect } from "./repair-stranded";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
 import { runsWorker } from "../state/role";
 import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
-import { hasUnfinishedMaintenance } from "./plan-maintenance";
 import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
 import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 
@@ -75,10 +76,13 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
     const marker = markerOf(host);
     const lost = lostFlags(marker, host.units[kindOf(role)]?.args, installFlags);
     const isBare = marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
-    const drift = [
-        ...(marker?.operation?.kind === "reinstall" ? ["an earlier change of its k0s settings was interrupted"] : []),
+    const interrupted = [
+        ...(marker?.operation?.kind === "reinstall" ? [INTERRUPTED_SETTINGS] : []),
         ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
-        ...(hasUnfinishedMaintenance(situation) ? [INTERRUPTED_MAINTENANCE] : []),
+        ...(ownUnfinishedWork(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
+    ];
+    const drift = [
+        ...(interrupted.length === 0 && awaitsProof(situation) ? [UNPROVEN_CHANGE] : interrupted),
         ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isBare ? ["the environment of the k0s service differs from the program"] : []),
         ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),

@@ -1,10 +1,13 @@
 /** Rules that judge a delete by the rest of its run. In a run that declares nothing, such as `destroy`, only a failure counts. */
 import { defined } from "../../basics/defined";
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
+import { unprovenChecks } from "../../model/health";
 import type { HostFacts } from "../../model/host";
+import { OWNER_ANNOTATION } from "../host/names";
 import { isServing } from "../state/dead";
 import { droppedAmong } from "../state/departing";
 import { belongingTo, notJoined, type Surroundings } from "../state/joined";
+import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { isOtherMachine } from "../state/identity";
 import { shortList } from "../../basics/text";
@@ -135,10 +138,13 @@ function refuseAfterFailure(failures: readonly Failure[], surroundings: Surround
     );
 }
 
-/** Nothing says which new node succeeds which old one, so all of its kind must have joined, and its own successor in any cluster. */
+/** Nothing says which new node succeeds which old one, so all of its kind must have joined. If its own successor has, other components do not count. */
 function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: Surroundings): Refusal | undefined {
     const own = successor?.progress === "pending" ? [successor] : [];
-    const others = notJoined(kindOf(node.role), surroundings, successor?.progress === "joined");
+    const hasSuccessor = successor?.progress === "joined";
+    const others = notJoined(kindOf(node.role), surroundings, hasSuccessor).filter(
+        ({ component }) => !hasSuccessor || node.role !== "worker" || component === successor.component,
+    );
     const missing = [...new Set([...own, ...others])];
     if (missing.length === 0) return undefined;
     const names = shortList(missing.map(nameOf));
@@ -150,6 +156,27 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
         `it stays in the cluster, because ${names} did not join`,
         `${fix} To remove this node without a successor, delete ${names} from the program.`,
     );
+}
+
+/**
+ * The Nodes that may have to take over from a healthy node, and whose joins left checks open: its own successor, or else any declared
+ * node of its kind that runs.
+ */
+export function unprovenSuccessors(
+    { node, declared, successor, isDeletedFirst }: DeleteInRun,
+    cluster: ClusterFacts,
+): NodeObject[] {
+    if (!isServing(node, cluster)) return [];
+    const own = isDeletedFirst ? undefined : successor;
+    const candidates = own === undefined ? declared.filter(({ kind }) => kind === kindOf(node.role)) : [own];
+    return cluster.nodes
+        .filter((one) => one.name !== node.nodeName && unprovenChecks(one).length > 0)
+        .filter((one) => own !== undefined || hasWorkingKubelet(one))
+        .filter(({ annotations, machineId }) =>
+            candidates.some(
+                (one) => one.owner === annotations[OWNER_ANNOTATION] && (one.machineId ?? machineId) === machineId,
+            ),
+        );
 }
 
 /** If the program drops every controller but the last one could not leave, the first is refused already (safety.md 24). */

@@ -1,5 +1,6 @@
-/** Which of k0s's pods a Node needs, and which of them are not Ready. */
+/** Which pods of DaemonSets and of k0s belong on a Node, and which of them are not Ready. */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { type CheckOutcome, type NodeHealth, passedIf, POD_CHECK } from "../../model/health";
 import { meetsAll } from "../../model/selector";
 import {
     BALANCER,
@@ -11,6 +12,9 @@ import {
     type SystemPod,
     tolerates,
 } from "../../model/system-pods";
+import { EVICT_TAINT_ANNOTATION } from "../host/names";
+import { identityOf } from "../host/taints";
+import { isConditionTaint } from "./health";
 
 /**
  * A container without a readiness probe is Ready between two crashes. It must outlast its crashed run twice over and by the `margin`, or
@@ -30,26 +34,43 @@ export interface SystemFacts {
     readonly now: number;
 }
 
-export interface UnreadyComponent {
-    readonly component: string;
-    readonly what: string;
-    readonly fault?: PodFault | undefined;
+/** One check for the balancer and for each DaemonSet, in any namespace, as far as they belong on this Node. */
+export function podHealth(facts: SystemFacts): NodeHealth {
+    const components = [BALANCER, ...facts.announced, ...facts.daemonSets.map(({ name }) => name)];
+    return Object.fromEntries(
+        components.flatMap((component) => {
+            const outcome = outcomeFor(component, facts);
+            return outcome === undefined ? [] : [[POD_CHECK + component, outcome] as const];
+        }),
+    );
 }
 
-/** The balancer, kube-proxy and CNI, as far as k0s runs them on this Node and they are not Ready. */
-export function unreadyComponents({ node, pods, daemonSets, announced, now }: SystemFacts): UnreadyComponent[] {
-    return [BALANCER, ...Object.keys(REQUIRED_DAEMON_SETS)].flatMap((component): UnreadyComponent[] => {
-        const daemonSet = daemonSets.find(({ name }) => name === component);
-        if (daemonSet?.ownedByK0s === false) return [];
-        const own = pods.filter((pod) => pod.component === component && !pod.deleting);
-        // During a rollout the previous template's pod counts: its turn may come long after this node's.
-        if (own.some((pod) => isStable(pod, now))) return [];
-        const [pod] = own;
-        if (pod !== undefined && (daemonSet !== undefined || component === BALANCER))
-            return [{ component, what: `pod ${pod.name} is not Ready`, fault: pod.fault }];
-        const isExpected = daemonSet === undefined ? announced.includes(component) : runsOn(daemonSet, node);
-        return isExpected ? [{ component, what: `${component} has no pod on Node ${node.name}` }] : [];
-    });
+function outcomeFor(
+    component: string,
+    { node, pods, daemonSets, announced, now }: SystemFacts,
+): CheckOutcome | undefined {
+    const own = pods.filter((pod) => pod.component === component && !pod.deleting);
+    // During a rollout the previous template's pod counts: its turn may come long after this node's.
+    if (own[0] !== undefined)
+        return passedIf(
+            own.some((pod) => isStable(pod, now)),
+            `pod ${own[0].name} is not Ready`,
+        );
+    const what = `${component} has no pod on Node ${node.name}`;
+    const daemonSet = daemonSets.find(({ name }) => name === component);
+    if (daemonSet === undefined ? announced.includes(component) : runsOn(daemonSet, node))
+        return { status: "failing", what };
+    const isTemporary = (taint: NodeTaint): boolean =>
+        isConditionTaint(taint) || identityOf(taint) === node.annotations[EVICT_TAINT_ANNOTATION];
+    const inService = { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
+    return daemonSet !== undefined && runsOn(daemonSet, inService) ? { status: "pending", what } : undefined;
+}
+
+/** The pod checks that a node must pass even without a baseline: the balancer, kube-proxy and the CNI, if k0s manages them. */
+export function minimumChecks(daemonSets: readonly DaemonSet[]): string[] {
+    return [BALANCER, ...Object.keys(REQUIRED_DAEMON_SETS)]
+        .filter((component) => daemonSets.find(({ name }) => name === component)?.ownedByK0s !== false)
+        .map((component) => POD_CHECK + component);
 }
 
 function isStable(

@@ -3,6 +3,7 @@ import { defined } from "../../basics/defined";
 import { environmentHash } from "../../model/environment";
 import type { HostFacts, KnownSettings, NodeSettings, OperationRecord } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
+import type { Work } from "../../model/turn";
 import { differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../host/flag-drift";
 import { unitAfter } from "../host/unit-flags";
@@ -27,6 +28,8 @@ export interface Edit {
     /** Names of the inputs that differ. */
     readonly changed: readonly string[];
     readonly requestsRestart: boolean;
+    /** Work that this update leaves to a later one. */
+    readonly postponed?: readonly Work[];
 }
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];

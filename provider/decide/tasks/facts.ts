@@ -18,6 +18,7 @@ import {
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded";
+import { awaitsProof } from "../state/unfinished-turn";
 
 /** The host and the cluster, as one round of probes found them. */
 export interface Situation {
@@ -61,8 +62,10 @@ export interface RunFacts {
     readonly departures: Departures;
     /** A controller that the node lists has `allowStrandedWorkers`. */
     readonly mayStrandWorkers: boolean;
-    /** Names of the Nodes that are being upgraded. */
-    readonly upgrading: readonly string[];
+    /** Names of the Nodes whose turns began in this run and are still running. */
+    readonly inProgress: readonly string[];
+    /** The node whose failure has stopped the rollout. */
+    readonly stoppedAt: string | undefined;
     /** Names of the workers that the engine deletes once their successors have joined. */
     readonly replacedWorkers: readonly string[];
     /** Hosts of the dead nodes whose removal this operation has attempted. */
@@ -86,7 +89,10 @@ export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => 
 
 /** True if this run has removed the node's predecessor, or an earlier run left an operation on the node unfinished. */
 export function hasBegun(facts: Facts): boolean {
-    return facts.run.hasRemovedPredecessor || hasBegunBefore(facts);
+    const { host, run } = facts;
+    return (
+        run.hasRemovedPredecessor || hasBegunBefore(facts) || (host !== undefined && awaitsProof({ ...facts, host }))
+    );
 }
 
 /** The facts in the form that the node matrix takes. */

@@ -1,5 +1,6 @@
 import { kindOf } from "../../model/inputs";
 import { type Checked, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
+import { hasScheduledWork } from "../plans/plan-turn";
 import { type Succession, withoutNodes } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
@@ -8,11 +9,10 @@ import { markerOf, whichCluster } from "../state/identity";
 import { refuseRenamingRestart } from "../state/renamed";
 import { hasK0sData, unitOf } from "../state/scenario";
 import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "./add";
-import { type Edit, expectsRestart } from "./changes";
-import { type Facts, withoutDead } from "./facts";
+import type { Edit } from "./changes";
+import type { Facts } from "./facts";
 import { decideDelete, type EndOfCluster, type Removal } from "./remove";
-import { decideRepair, needsAllVoters, type UpdatePlan } from "./update";
-import { decideUpgrade, type UpgradePlan } from "./upgrade";
+import { decideRepair, decideUpdate, type UpdatePlan } from "./update";
 
 /** What create, update and delete would plan on a host now. */
 export interface Forecast {
@@ -28,7 +28,7 @@ interface OfOwner {
     readonly owner: string | undefined;
     readonly facts: Facts;
     readonly repair: Repair | undefined;
-    readonly update: UpdatePlan | UpgradePlan | AddOnHost | Refusal;
+    readonly update: UpdatePlan | AddOnHost | Refusal;
     readonly remove: Removal | EndOfCluster;
 }
 
@@ -48,21 +48,12 @@ export function forecast(current: Facts, { isStored, token, edit, succession }: 
     const owned = isStored ? { facts: current, owner: current.inputs.owner } : asOwner(current, token);
     if (owned === undefined) return { create, known: undefined, lookAgain: create.lookAgain };
     const { facts } = owned;
-    const update = facts.state.status === "joining" ? add(facts) : decideChange(facts, edit, succession);
+    const update = facts.state.status === "joining" ? add(facts) : decideUpdate(facts, edit, succession);
     return {
         create,
         known: { ...owned, update, repair: decideRepair(facts), remove: decideDelete(facts) },
         lookAgain: update.lookAgain,
     };
-}
-
-/** A controller's restart or rejoin first removes the dead nodes that block it (safety.md 25). */
-function decideChange(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | UpgradePlan | Refusal {
-    const decide = (assumed: Facts): UpdatePlan | UpgradePlan | Refusal => decideUpgrade(assumed, edit);
-    if (succession === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
-    return withoutDead<UpdatePlan | UpgradePlan>(facts, succession, decide, (plan) =>
-        plan.kind === "upgrade" ? plan.blockers.length === 0 : needsAllVoters(plan),
-    );
 }
 
 /** Without state, the host's marker identifies the owner. A node without a marker is treated as if it had been adopted. */
@@ -90,9 +81,8 @@ export function afterFirstChecks(
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
         const cluster = withoutNodes(checked.cluster, plan.removeFirst ?? []);
         if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, { ...checked, cluster }) ?? plan;
-        if (plan.kind !== "repair") return refuseVersions(checked) ?? plan;
-        const restarts = expectsRestart(checked.inputs, plan.host, plan.changes);
-        const renamed = restarts ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;
+        if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersions(checked) ?? plan;
+        const renamed = plan.disruption !== "none" ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;
         return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
     };
     const beginRemoval = (plan: OfOwner["remove"]): OfOwner["remove"] =>

@@ -1,32 +1,39 @@
 import { defined } from "../../basics/defined";
 import { firstLine } from "../../basics/text";
 import type { HostFacts } from "../../model/host";
+import { kindOf } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
+import { upgradeTarget } from "../../model/upgrade";
 import { nodeNameOf, peerAddressOf } from "../host/names";
+import { blockForPendingJoins } from "../plans/pending-joins";
 import type { RemovePlan } from "../plans/plan";
 import { planRollback, type Rollback } from "../plans/plan-rollback";
+import { hasScheduledWork, planTurn, type TurnPlan } from "../plans/plan-turn";
+import type { Succession } from "../plans/predecessors";
 import { planRebuild } from "../plans/rebuild";
 import { isRefusal, type Refusal, refuse, unchanged } from "../plans/refusal";
 import { repairFor } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
+import type { RolloutSituation } from "../plans/turn-blockers";
 import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
-import { departingControllers } from "../state/departing";
+import { departingControllers, exemptDeparting } from "../state/departing";
 import { isOtherMachine } from "../state/identity";
 import { mayReclaim } from "../state/moved-node";
-import { refuseRenamingRestart } from "../state/renamed";
 import { refuseWithoutHost } from "./add";
 import { type Changes, changesOf, type Edit } from "./changes";
-import { type Facts, forMatrix, guarded, hasBegun, type Plan } from "./facts";
+import { type Facts, forMatrix, guarded, hasBegun, type Plan, withoutDead } from "./facts";
 import { type Removal, unlessHelper } from "./remove";
 
-export interface NodeUpdate {
+export interface NodeUpdate extends TurnPlan {
     readonly repair: Repair;
     readonly changes: Changes;
     /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback?: Rollback | undefined;
+    /** A controller's join would lift its blockers. */
+    readonly awaitsJoin?: true;
 }
 
-/** An update finishes an interrupted join, repairs the node in place, or rebuilds it. */
+/** An update finishes an interrupted join, repairs and changes the node in place, or rebuilds it. */
 export type UpdatePlan = Plan &
     Pick<Repair, "drift"> &
     (
@@ -54,9 +61,23 @@ export function decideRepair(facts: Facts): Repair | undefined {
     );
 }
 
-/** Without `edit`, the inputs count as unchanged. */
-export function decideUpdate(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
-    return guarded<UpdatePlan>(facts, ({ host, nodeName, inputs, requested }) => {
+/**
+ * The one plan of an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged. With `succession`,
+ * a controller's restart or rejoin first removes the dead nodes that block it (safety.md 25).
+ */
+export function decideUpdate(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | Refusal {
+    const decide = (assumed: Facts): UpdatePlan | Refusal => decideOnNode(assumed, edit);
+    if (succession === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
+    const plan = withoutDead(facts, succession, decide, needsAllVoters);
+    if (plan.kind !== "repair" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
+    const what = blockForPendingJoins(facts, plan);
+    return what === undefined
+        ? plan
+        : { ...plan, blockers: [{ what, transient: false }], awaitsJoin: true, removeFirst: [] };
+}
+
+function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
+    return guarded<UpdatePlan>(facts, ({ host, inputs, requested, run }) => {
         if (facts.otherHostKey === true) return refuseOtherHostKey(facts);
         const repair = decideRepair(facts);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
@@ -73,26 +94,42 @@ export function decideUpdate(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
         const changes = changesOf(inputs, host, edit);
         const rollback = planRollback(host, requested);
         if (rollback?.kind === "refuse") return rollback;
-        // For changed settings, the pipeline refuses once it knows that they need a restart.
-        const renamed = changes.restart || rollback !== undefined ? refuseRenamingRestart(host, nodeName) : undefined;
+        const { postponed = [] } = edit ?? {};
+        const update = { host, repair, changes, rollback };
+        const turn = planTurn({
+            ...facts,
+            ...update,
+            inputs: requested,
+            previous: changes.previous,
+            target: postponed.includes("upgrade") ? undefined : upgradeTarget(requested),
+            postponesMaintenance: postponed.includes("maintenance"),
+            inProgress: run.inProgress,
+            stoppedAt: run.stoppedAt,
+            declared: run.departures.declared,
+            departing: departingNodes(facts),
+        });
         // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
-        return (
-            renamed ?? {
-                kind: "repair",
-                repair,
-                changes,
-                rollback,
-                host,
-                drift,
-                ...(rollback ? { lookAgain: false } : wait),
-            }
-        );
+        return "kind" in turn
+            ? turn
+            : { kind: "repair", ...update, ...turn, drift, ...(rollback ? { lookAgain: false } : wait) };
     });
 }
 
 /** A controller restarts or rejoins only while all other members are healthy. */
-export function needsAllVoters(plan: UpdatePlan): boolean {
-    return plan.kind !== "repair" || plan.changes.settings !== undefined || plan.changes.restart;
+function needsAllVoters(plan: UpdatePlan): boolean {
+    if (plan.kind !== "repair") return true;
+    return (
+        plan.blockers.length === 0 &&
+        (hasScheduledWork(plan) || plan.changes.settings !== undefined || plan.changes.restart)
+    );
+}
+
+/** The nodes that the program has dropped or replaced. A running removal is left out, because it uses up `maxUnavailable`. */
+export function departingNodes({ run, inputs, cluster }: Facts): RolloutSituation["departing"] {
+    const self = { kind: kindOf(inputs.role), owner: inputs.owner };
+    // Unlike a controller's record, a worker's Node does not show that its resource now has another host.
+    const replaced = { nodeNames: run.replacedWorkers, memberIds: [] };
+    return exemptDeparting(replaced, self, { ...run.departures, inFlight: [] }, cluster);
 }
 
 /** The removal of what is left of a node whose host joins again in the same update (safety.md 12). */

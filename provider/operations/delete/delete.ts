@@ -5,7 +5,8 @@ import { optional } from "../../basics/optional";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
-import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
+import { checkRunGuards, refuseEndOfCluster, unprovenSuccessors } from "../../decide/plans/run-guards";
+import { tracesOf } from "../../decide/state/dead";
 import { type Facts, withoutDead } from "../../decide/tasks/facts";
 import {
     blockersOf,
@@ -14,17 +15,19 @@ import {
     isHealthyMember,
     isLastController,
 } from "../../decide/tasks/remove";
+import { shareAddress } from "../../model/addresses";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { endCluster } from "../../pipelines/end-cluster";
-import { withLogin } from "../../run/permissions";
+import { namedDegraded, withLogin } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
 import { siblingConnection } from "../../run/sibling-connection";
 import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { proveSuccessors } from "../../stages/health/successors";
 import { skippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
-import { hostOperationOf } from "../reconcile/operation";
+import { hostOperationOf, operationOf } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
@@ -87,6 +90,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             node.blockedBy = blockersOf(facts);
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : guardDelete(node, facts));
         },
+        prepare: (round) => requireSuccessors(node, round),
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             await removeNode({ ...round, plan });
@@ -130,6 +134,16 @@ function droppingComponent({ run, state, inputs }: NodeToDelete): Component | un
     const isDestroy = run.program.nodes().length === 0;
     if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
+}
+
+async function requireSuccessors({ run, state }: NodeToDelete, round: Round): Promise<void> {
+    const { cluster, host } = round.facts;
+    const { node } = tracesOf(state, cluster);
+    const successors = unprovenSuccessors(deleteInRun(run, state), cluster).filter(
+        ({ name, addresses }) => !shareAddress(namedDegraded(), [name, ...addresses]),
+    );
+    if (node === undefined || successors.length === 0) return;
+    await proveSuccessors({ ...operationOf(round), target: host && round.session.target }, node, successors);
 }
 
 function guardDelete({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {

@@ -88,7 +88,8 @@ export function factsOf(
             tokens: run.tokens,
             departures: run.departures(clusterId),
             mayStrandWorkers: allowsStranding(run.program.checkedInputs(), inputs),
-            upgrading: run.rolloutOf(clusterId).inProgress(),
+            inProgress: run.rolloutOf(clusterId).inProgress(),
+            stoppedAt: run.rolloutOf(clusterId).failedAt,
             replacedWorkers: run.program.replacements
                 .confirmed()
                 .filter(

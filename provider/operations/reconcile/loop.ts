@@ -86,6 +86,8 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
     const { facts, plan } = first;
     if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
     if (isLeaveAlone(plan)) return leaveAlone(plan, log);
+    const early = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
+    if (early !== undefined) return { done: early };
     if (!isQuiet() && (!isRefusal(plan) || plan.passesWithOthers === true))
         return { again: "others-first", first: () => untilEnded(ahead, log) };
     if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });

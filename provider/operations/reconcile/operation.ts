@@ -10,10 +10,13 @@ import { hasBegun } from "../../decide/tasks/facts";
 import { shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type PoolInputs } from "../../model/inputs";
+import { namedDegraded } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
+import { inputsOf } from "../../state/outputs";
 import { inSlot } from "./locks";
 import type { Session } from "./session";
+import { openTarget } from "./target";
 import type { Round } from "./task";
 
 /** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
@@ -60,6 +63,12 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
             inSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
         whileAway: (action) => whileAway(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
+        hostOf: ({ name, machineId }) => {
+            const state = run.workerOn(cluster.helperFacts.clusterId, machineId);
+            return state?.["nodeName"] === name ? openTarget({ inputs: inputsOf(state), state }) : undefined;
+        },
+        accepted: namedDegraded(),
+        hasSecretCommands: run.program.hasSecretCommands(inputs),
     };
 }
 

@@ -25,6 +25,8 @@ export interface Task<P extends Plan, T> {
     readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? LeaveAlone : never);
     /** Shares what a plan has found with the run's other operations. */
     readonly onPlanned?: (facts: Facts, plan: P | Refusal | LeaveAlone) => void;
+    /** A result that needs no lock. It ends the task after the first plan. */
+    readonly resultWithoutLock?: (round: Round<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */
     readonly prepare?: (round: Round<P>) => Promise<void>;
     /** Whether the lock covers the host's machine besides the node. Default: unless the state records another machine. */

@@ -1,25 +1,25 @@
-/** An update without an upgrade. */
+/** One attempt at an update. */
 import { ConnectionError, reasonOf } from "../../basics/errors";
-import type { Blocked } from "../../decide/plans/pending-joins";
 import type { AddOnHost } from "../../decide/tasks/add";
 import { settingsBefore } from "../../decide/tasks/changes";
 import { withLogins } from "../../inputs/controllers";
 import type { Origin } from "../../model/host";
 import type { GivenInputs, NodeInputs } from "../../model/inputs";
+import type { TurnQueue } from "../../run/rollout";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
-import { DEFERRED_UPDATE, withoutUnapplied } from "../../state/deferred-update";
 import { isStoredOnly } from "../../state/diff";
 import { FAILED_UPDATE, storingDrift } from "../../state/failed-update";
-import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf, withAddedDrift } from "../../state/outputs";
+import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
 import { type Joined, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
 import { foundHalfMade, foundIn, keyToKnow } from "../found";
 import { reconcile } from "../reconcile/loop";
-import { newNode } from "../reconcile/session";
+import { newNode, type StoredNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import { trackFirstRestart } from "./first-restart";
-import { editOf, type Repaired, type RepairPlan, repairTask } from "./repair";
+import type { Task } from "../reconcile/task";
+import { type Attempt, editOf, type Repaired, type RepairPlan, repairTask } from "./repair";
+import type { BlockedTurn } from "./turn";
 
 export interface UpdateRequest {
     readonly run: Run;
@@ -34,7 +34,12 @@ export interface Updated {
     readonly made?: Origin | undefined;
 }
 
-export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
+/** `drift`: what the state records if the attempt fails after it has changed the host. */
+export async function updateOnHost(
+    request: UpdateRequest,
+    attempt: Attempt,
+    drift = FAILED_UPDATE,
+): Promise<Updated | BlockedTurn | TurnQueue> {
     const { run, id, olds, given } = request;
     const news = withLogins(given);
     const isJoining = olds.status === "joining";
@@ -46,15 +51,12 @@ export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
         if (!changesOnlyStored(olds, news)) throw cause;
         logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
     };
-    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | Blocked | undefined> => {
+    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | BlockedTurn | TurnQueue | undefined> => {
         const options = { failed, prefetch, given: settingsBefore(editOf(olds, node.inputs)) };
         if (isJoining)
             return (await reconcile<AddOnHost, Joined | undefined>(node, { ...joinTask(run, options), abandon }))
                 ?.found;
-        const result = await reconcile<RepairPlan, Repaired | undefined>(node, {
-            ...repairTask(node, options),
-            abandon,
-        });
+        const result = await reportingFailure(node, { ...repairTask(node, options, attempt), abandon });
         if (result === undefined || !("renamed" in result)) return result;
         const renamed = { ...node, state: result.renamed };
         return (
@@ -64,24 +66,34 @@ export async function updateOnHost(request: UpdateRequest): Promise<Updated> {
         ).found;
     };
     const found = await run.inFlight
-        .track(node, isJoining ? "add" : "update", () => trackFirstRestart(node, () => Prefetch.during(node, converge)))
+        .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, converge))
         .catch(ifStillUnreachable(olds, abandon))
         .catch((error: unknown) => {
-            // With any other status, the state already calls for another update.
-            const isNew = olds.status === "ready" && node.progress.hostChanged;
-            throw isNew ? storingDrift(error, { id, given, outs: olds, drift: FAILED_UPDATE }) : error;
+            // With any other status, the state already calls for another update. A failed turn must also go first then.
+            const isNew = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
+            throw isNew ? storingDrift(error, { id, given, outs: olds, drift }) : error;
         });
     if (found === undefined) return storeInputs(request);
-    if ("what" in found) return defer(request, found);
+    if (!("status" in found)) return found;
     return { outs: outputsOf(given, { ...found, origin: found.origin ?? olds.origin }), made: found.origin };
 }
 
-/** Succeeds, because Pulumi would not start the join that the update waits for after a failure. */
-function defer(request: UpdateRequest, { what }: Blocked): Updated {
-    const { olds, given } = request;
-    logOf(withLogins(given)).line(`warning: update deferred: ${what}; run \`pulumi up\` again afterwards`, "quiet");
-    const { outs } = storeInputs({ ...request, given: withoutUnapplied(given, olds) });
-    return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
+/** If a turn loses its connection and the next round cannot resume it, the turn's failure is reported, and not that the node merely waits. */
+async function reportingFailure(
+    node: StoredNode,
+    task: Task<RepairPlan, Repaired | undefined>,
+): Promise<Repaired | undefined> {
+    const failures: unknown[] = [];
+    const apply: typeof task.apply = (round) =>
+        task.apply(round).catch((error: unknown) => {
+            if (round.plan.kind === "repair" && (round.plan.isVoluntary || round.plan.resumes)) failures.push(error);
+            throw error;
+        });
+    const result = await reconcile(node, { ...task, apply }).catch((error: unknown) => {
+        throw failures.at(-1) ?? error;
+    });
+    if (result !== undefined && "what" in result && failures.length > 0) throw failures.at(-1);
+    return result;
 }
 
 /** Stores the inputs without contacting the host or the cluster. */

@@ -14,8 +14,8 @@ import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { needsMaintenance } from "../../state/pending-maintenance";
 import { briefSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
-import { needsUpgrade, reportVersion, updateWithUpgrade } from "../upgrade/rolling-upgrade";
-import { changesOnlyStored, storeInputs, type Updated, updateOnHost } from "./on-host";
+import { needsUpgrade, reportVersion, updateInRollout } from "./in-rollout";
+import { changesOnlyStored, storeInputs, type Updated } from "./on-host";
 
 /** Finishes an interrupted join, repairs drift, applies changed inputs and upgrades. It plans afresh, so stale drift changes nothing. */
 export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
@@ -24,7 +24,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     const upgrades = needsUpgrade(olds, given);
     if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
     const takesTurn = upgrades || needsMaintenance(olds, given);
-    const apply = takesTurn ? updateWithUpgrade : onlyStores(olds, inputs) ? storeInputs : updateOnHost;
+    const apply = !takesTurn && onlyStores(olds, inputs) ? storeInputs : updateInRollout;
     const updated = await apply({ run, id, olds, given });
     return { ...updated, outs: withUnappliedSecret(reportVersion(updated.outs), given) };
 }

@@ -1,9 +1,10 @@
 import type { Deadline } from "../../basics/deadline";
-import { runCommands } from "../hooks";
+import { runAlone, runCommands } from "../hooks";
 import type { Machine } from "../operation";
-import { type Limit, milestone, onlyWhere } from "../stage";
+import { type Limit, milestone, onlyWhere, stage } from "../stage";
 
 const RUNNING = "running the maintenance commands";
+const WAITING = "waiting for earlier commands";
 const VERIFYING = "verifying the maintenance";
 
 type List = "commands" | "verify";
@@ -30,3 +31,12 @@ function run(machine: Machine, list: List, stage: string, deadline: Deadline): P
     const described = { stage, input: `maintenance.${list}`, limit: "maintenance.timeout" };
     return runCommands(machine, commandsOf(machine, list), described, deadline);
 }
+
+/** A maintenance may be given up while one of its commands is still running. */
+export const waitForCommands = stage(
+    WAITING,
+    ({ timeouts }) => timeouts.hook,
+    async ({ target }: Machine, deadline: Deadline) => {
+        await runAlone(target, ":", { stage: WAITING, deadline });
+    },
+);

@@ -1,20 +1,23 @@
 import type { Deadline } from "../../basics/deadline";
+import { optional } from "../../basics/optional";
+import { withIds } from "../../decide/plans/plan-maintenance";
 import { markerOf } from "../../decide/state/identity";
-import { type Maintenance, MAINTENANCE_ANNOTATION } from "../../model/maintenance";
-import type { HostOperation } from "../operation";
+import { annotatedObject } from "../../decide/state/unfinished-turn";
+import type { NodeInputs } from "../../model/inputs";
+import { digestOfId, type Maintenance, MAINTENANCE_IDS_ANNOTATION, requestedIds } from "../../model/maintenance";
+import { type HostOperation, nodeInCluster } from "../operation";
 import { noteMaintenance } from "../record-operation";
+import { annotateProgress } from "../record-turn";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { annotateProgress } from "../upgrade/progress";
 
-/** The marker lets a later run resume, and the annotation holds the other nodes back. */
+/** The marker lets a later run resume. */
 export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { from }: Maintenance, deadline: Deadline) => {
+    async (operation: HostOperation, deadline: Deadline) => {
         await operation.held.prove();
-        if (from === "commands") await noteCurrent(operation, {}, deadline);
-        await annotateProgress(operation, { [MAINTENANCE_ANNOTATION]: "true" });
+        await noteCurrent(operation, {}, deadline);
     },
 );
 
@@ -32,13 +35,30 @@ function noteCurrent(operation: HostOperation, more: { readonly bootId?: string 
     );
 }
 
-/** Releases the nodes that wait for this one. */
+/** From here on, no run repeats this ID on the host. */
 export const completeMaintenance = stage(
     "completing the maintenance",
     COMMAND_SECONDS,
     async (operation: HostOperation, { completed }: Maintenance, deadline: Deadline) => {
         await operation.held.prove();
         await noteMaintenance(operation, completed, deadline);
-        await annotateProgress(operation, { [MAINTENANCE_ANNOTATION]: null });
     },
 );
+
+/** For the next marker: keeps an ID that the program removes, so that adding it again starts nothing. */
+export function rememberRemovedId(
+    { inputs, hostFacts, progress }: HostOperation,
+    { maintenance: old }: NodeInputs,
+): void {
+    if (old === undefined || inputs.maintenance !== undefined) return;
+    const record = progress.maintenance ?? markerOf(hostFacts)?.maintenance;
+    progress.maintenance = { ...record, done: withIds(record?.done ?? [], old.id) };
+}
+
+/** Publishes the order of the IDs, from which a node that joins later can recognise a revert. */
+export async function publishIds(operation: HostOperation, { completed }: Maintenance): Promise<void> {
+    const known = requestedIds(annotatedObject(nodeInCluster(operation)));
+    const ids = withIds(known, ...completed.done.map(digestOfId));
+    if (ids.length > 1 && ids.join() !== known.join())
+        await optional(annotateProgress(operation, { [MAINTENANCE_IDS_ANNOTATION]: ids.join() }));
+}

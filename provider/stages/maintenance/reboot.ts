@@ -1,7 +1,8 @@
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { CommandError, ConnectionError, HostKeyError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import { unchanged } from "../../decide/plans/refusal";
 import type { HostOperation } from "../operation";
-import { answer, milestone, stage } from "../stage";
+import { answer, milestone, onlyWhere, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const ASKING = "checking whether a reboot is required";
@@ -11,16 +12,32 @@ const ATTEMPT = 20_000;
 /** `needs-restarting` loads the package database. */
 const ASKING_SECONDS = 300;
 
+/** The names under which a command may install the tool. */
+const TOOL_PACKAGES = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
+
+export const checkRebootTool = onlyWhere(
+    ({ inputs: { maintenance } }: HostOperation) =>
+        maintenance?.reboot === "if-required" && !maintenance.commands.some((command) => TOOL_PACKAGES.test(command)),
+    stage(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+        await isRebootRequired(operation, deadline);
+    }),
+);
+
 export const decideReboot = milestone(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    const isRequired = await operation.target.isRebootRequired(deadline);
-    if (isRequired !== undefined) return answer(isRequired, isRequired ? "yes" : "no");
+    const isRequired = await isRebootRequired(operation, deadline);
+    return answer(isRequired, isRequired ? "yes" : "no");
+});
+
+async function isRebootRequired({ target, begunBefore }: HostOperation, deadline: Deadline): Promise<boolean> {
+    const isRequired = await target.isRebootRequired(deadline);
+    if (isRequired !== undefined) return isRequired;
     throw new RefusedError({
         stage: ASKING,
-        host: operation.target.address,
+        host: target.address,
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
-        advice: 'Install `needs-restarting` (dnf-utils), or set `maintenance.reboot` to "always" or "never".',
+        advice: `Install dnf-plugins-core (with dnf5: dnf5-plugins), or set \`maintenance.reboot\` to "always" or "never". ${unchanged(begunBefore)}`,
     });
-});
+}
 
 /** The connection may close before the command's result arrives, so only a new boot ID proves a reboot. */
 export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {

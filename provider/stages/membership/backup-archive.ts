@@ -24,7 +24,7 @@ const BACKUPS_KEPT = 5;
 export interface BackupMoment {
     readonly when: "before" | "after";
     /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */
-    readonly change: "add" | "remove" | "destroy" | "upgrade" | "backup";
+    readonly change: "add" | "remove" | "destroy" | "upgrade" | "reboot" | "backup";
 }
 
 /** Backups around these changes omit the image bundles, which the remaining controllers still have. */

@@ -21,14 +21,19 @@ const UNCORDONING = "un-cordoning";
  * The annotation says that the cordon is ours to undo (safety.md 13); neither is ever there without the other. A Node that
  * somebody else cordoned is left as it is.
  */
-export const cordonNode = stage(CORDONING, COMMAND_SECONDS, async (operation: Operation) => {
-    const { id, cluster, nodeName } = operation;
-    const node = await cluster.kube.node(nodeName);
-    if (node !== undefined) requireSameMachine(operation, node);
-    if (node?.unschedulable === true && node.annotations[CORDON_ANNOTATION] === undefined)
-        return nothingToDo("cordoned already");
-    await cluster.kube.setUnschedulable(nodeName, true, { [CORDON_ANNOTATION]: id });
-});
+export const cordonNode = stage(
+    CORDONING,
+    COMMAND_SECONDS,
+    async (operation: Operation) => {
+        const { id, cluster, nodeName } = operation;
+        const node = await cluster.kube.node(nodeName);
+        if (node !== undefined) requireSameMachine(operation, node);
+        if (node?.unschedulable === true && node.annotations[CORDON_ANNOTATION] === undefined)
+            return nothingToDo("cordoned already");
+        await cluster.kube.setUnschedulable(nodeName, true, { [CORDON_ANNOTATION]: id });
+    },
+    { retriesApi: true },
+);
 
 /** The turn to drain may have been waited for: by now somebody else's machine may have the name (safety.md 5). */
 function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { machineId }: NodeObject): void {
@@ -44,25 +49,35 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
 }
 
 /** A joining host may have taken over a stale Node that was cordoned before its removal (MKE 4 "Add nodes", "Un-cordon"). */
-export const uncordonNode = stage(UNCORDONING, COMMAND_SECONDS, async (operation: Operation) => {
-    const { cluster, nodeName } = operation;
-    if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
-    const node = await cluster.kube.node(nodeName);
-    await removeEvictTaint(operation, node);
-    if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
-        return nothingToDo("not cordoned");
-    await schedulable(operation);
-});
+export const uncordonNode = stage(
+    UNCORDONING,
+    COMMAND_SECONDS,
+    async (operation: Operation) => {
+        const { cluster, nodeName } = operation;
+        if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
+        const node = await cluster.kube.node(nodeName);
+        await removeEvictTaint(operation, node);
+        if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
+            return nothingToDo("not cordoned");
+        await schedulable(operation);
+    },
+    { retriesApi: true },
+);
 
 /** Lifts only the cordon that pulumi-mke set, so an administrator's outlasts an upgrade. */
-export const liftOwnCordon = stage(UNCORDONING, COMMAND_SECONDS, async (operation: Operation) => {
-    const { cluster, held, nodeName } = operation;
-    const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
-    await removeEvictTaint(operation, node);
-    if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
-    await held.prove();
-    await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
-});
+export const liftOwnCordon = stage(
+    UNCORDONING,
+    ({ timeouts }) => timeouts.api,
+    async (operation: Operation) => {
+        const { cluster, held, nodeName } = operation;
+        const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
+        await removeEvictTaint(operation, node);
+        if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
+        await held.prove();
+        await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
+    },
+    { retriesApi: true },
+);
 
 /** Takes our own cordon back where the Node works. Answers what becomes of the Node; fails once the lock is lost. */
 export const undoCordon = stage(

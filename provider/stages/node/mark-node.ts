@@ -10,6 +10,7 @@ import { taintsAfter } from "../../decide/host/taints";
 import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
+import { noteUnproven } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { markHost, noteSettings } from "../record-operation";
 import { blankLeftToken } from "../service/install-service";
@@ -23,6 +24,7 @@ const MARKING = "marking the node";
 /** The end of a join, or of a change: the Node says whose it is, and the host that nothing is under way any more. */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     await markNode(operation, deadline);
+    await noteUnproven(operation, operation.progress.health ?? {});
     await noteSettings(operation, deadline);
     await markHost(operation, undefined, deadline);
     await blankLeftToken(operation, deadline);
@@ -37,6 +39,7 @@ export const markAdopted = stage(
         await blankLeftToken(operation, deadline);
         await markNode(operation, deadline, apiServer);
     },
+    { retriesApi: true },
 );
 
 /**
@@ -62,13 +65,14 @@ async function readApiServer({ target, inputs }: HostOperation, deadline: Deadli
     return (await target.probe(paths, deadline)).apiServer;
 }
 
-export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, bringLabels);
+export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, bringLabels, { retriesApi: true });
 
 /** `previous`: the taints that the program named before. */
 export const reconcileTaints = milestone(
     "reconciling taints",
     COMMAND_SECONDS,
     (operation: Operation, previous: readonly string[]) => bringTaints(operation, { previous, all: true }),
+    { retriesApi: true },
 );
 
 /**

@@ -1,9 +1,16 @@
 import { parseRouterConfig } from "../../adapters/k0s/router-config";
 import type { Look } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { assignedCidrs, describeStale, missingCidrs, staleNetwork } from "../../decide/host/pod-network";
+import {
+    assignedCidrs,
+    describeStale,
+    missingCidrs,
+    podNetworkDrift,
+    staleNetwork,
+    staleRoutes,
+} from "../../decide/host/pod-network";
 import type { NodeObject } from "../../model/cluster";
-import { ROUTER_CONFIG } from "../../model/pod-network";
+import { type PodNetwork, ROUTER_CONFIG } from "../../model/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
 import type { NodeHost, PodWait } from "./node-host";
 
@@ -16,14 +23,28 @@ export function withPodCidrs(node: NodeObject): Look<NodeObject> {
  * Removes what an earlier Node's pod CIDRs have left on the host, and restarts the pods that have addresses from them (safety.md 13).
  * The CIDRs of a Node cannot be changed, and the old ones may belong to another Node by now.
  */
-export async function repairPodNetwork(
-    { target, inputs, cluster: { kube } }: NodeHost,
+export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: PodWait): Promise<Outcome> {
+    const { target, inputs } = host;
+    const { podNetwork } = await target.probe(
+        { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
+        wait.deadline,
+    );
+    const drift = podNetworkDrift(podNetwork, node);
+    if (drift.length === 0) return nothingToDo("the host agrees with its Node");
+    const [stale, routes] = [staleNetwork(podNetwork, node), staleRoutes(podNetwork, node)];
+    if (stale !== undefined) await replaceRanges(host, node, stale, wait);
+    if (routes.length > 0) await target.deletePodRoutes(routes, wait.deadline);
+    return withWarning(
+        `${drift.join("; ")}; ${stale ? "its pods restart with new addresses" : "the route was deleted"}`,
+    );
+}
+
+async function replaceRanges(
+    { target, cluster: { kube } }: NodeHost,
     node: NodeObject,
+    stale: PodNetwork,
     { stage, deadline }: PodWait,
-): Promise<Outcome> {
-    const { podNetwork } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
-    const stale = staleNetwork(podNetwork, node);
-    if (stale === undefined) return nothingToDo("the host agrees with its Node");
+): Promise<void> {
     const config = parseRouterConfig((await target.readFile(ROUTER_CONFIG, deadline))?.toString() ?? "");
     if (config === undefined)
         throw new CommandError({
@@ -42,5 +63,4 @@ export async function repairPodNetwork(
     }
     await target.writeFile(ROUTER_CONFIG, config.replacing(stale.ranges, missing), 0o644, deadline);
     await target.releasePodAddresses(config.name, stale.gateways, deadline);
-    return withWarning(`${describeStale(stale, node)}; its pods restart with new addresses`);
 }

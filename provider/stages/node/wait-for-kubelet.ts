@@ -3,6 +3,7 @@ import type { Deadline, Look } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { hasRenewed, hasSettled } from "../../decide/state/kubelet-start";
+import { CHECK } from "../../model/health";
 import type { KubeletStart, Listener } from "../../model/kubelet-start";
 import { nodeNamed } from "../../model/named";
 import { BALANCER } from "../../model/system-pods";
@@ -11,7 +12,7 @@ import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { nothingToDo, stage } from "../stage";
 import { tryBalancer } from "./balancer";
-import { type PodWait, waitsForPods } from "./node-host";
+import { expectedOf, type PodWait } from "./node-host";
 
 const STAGE = "waiting for kubelet";
 const RESTARTS_TO_GIVE_UP = 3;
@@ -38,7 +39,7 @@ export const waitForKubelet = stage(
         const { progress } = operation;
         const before = progress.kubeletStart?.before ?? (await readWhileDown(operation, deadline));
         progress.kubeletStart = { before, sightings: [] };
-        const probeFollows = waitsForPods(operation) && (progress.failingBefore ?? []).length === 0;
+        const probeFollows = expectedOf(operation)[CHECK.address]?.status === "ok";
         await watchKubelet(operation, { stage: STAGE, deadline }, (start) => probeFollows && hasRenewed(start));
         return "its Lease was renewed";
     },

@@ -1,5 +1,6 @@
 import type { Deadline, Look, WaitOptions } from "../../basics/deadline";
 import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
+import { regressions } from "../../decide/state/health";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
 import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
 import { RefusedError } from "../../basics/errors";
@@ -9,11 +10,13 @@ import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { type Action, action, milestone, nothingToDo, onlyWhere, type Outcome } from "../stage";
+import { isAccepted } from "./node-host";
 import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
 import { confirmKubelet, mayBeStale } from "./wait-for-kubelet";
 import { podEvidence, waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
+const RETURNING = "waiting for the remaining pods";
 const CHECKING = "checking the pod CIDR";
 /** A worker may need a second start until the API server it joins through answers. */
 const RESTARTS_TO_GIVE_UP = 3;
@@ -37,6 +40,22 @@ export const seeNodeJoin = afterNetworkCheck(
         ({ timeouts }) => timeouts.ready,
         (operation: HostOperation, deadline: Deadline) => untilReady(operation, { seesItThrough: true }, deadline),
         { belongsTogether: true },
+    ),
+);
+
+/** Completes the proof after the uncordon, if a check that passed before the change could not run until now. */
+export const waitForPendingChecks = onlyWhere(
+    (operation: HostOperation) => {
+        const { baseline = {}, health = {} } = operation.progress;
+        return !isAccepted(operation) && Object.keys(regressions(baseline, health)).length > 0;
+    },
+    milestone(
+        RETURNING,
+        ({ timeouts }) => timeouts.ready,
+        async (operation: HostOperation, deadline: Deadline) => {
+            const wait = { stage: RETURNING, deadline, required: operation.progress.baseline ?? {} };
+            await waitForPods(operation, await untilNodeReady(operation, wait), wait);
+        },
     ),
 );
 
@@ -146,7 +165,7 @@ function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: Nod
 }
 
 /** A wait would only end with its limit. A host without a service tells nothing of the name that it will have. */
-function refuseRenamed({ hostFacts, nodeName }: HostOperation): void {
+export function refuseRenamed({ hostFacts, nodeName }: HostOperation): void {
     const name = renamedTo(hostFacts, nodeName);
     if (name === undefined) return;
     throw new RefusedError({

@@ -11,7 +11,8 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { shareAddress } from "../../model/addresses";
 import { memberIdToHex } from "../../model/cluster";
 import { LOST_ANNOTATION } from "../../model/restore";
-import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION } from "../../model/upgrade";
+import { TURN_ANNOTATIONS } from "../../model/turn";
+import { UPGRADE_ANNOTATION } from "../../model/upgrade";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
 import { milestone, stage, withWarning } from "../stage";
 import { CHECK_CONTROLLER, type Restoration, untilDone } from "./restoration";
@@ -60,7 +61,8 @@ async function cleanCluster(
         await optional(kube.deleteLease(NODE_LEASES, name, resourceVersion));
     for (const name of lost) await kube.deleteLease(NODE_LEASES, name);
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
-        if (UPGRADING_ANNOTATION in annotations) await kube.annotateNode(name, { [UPGRADING_ANNOTATION]: null });
+        for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
+            if (key in annotations) await kube.annotateNode(name, { [key]: null });
 
     // With these records, the restored controller counts as the only one although the stack's state still lists the others.
     const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);

@@ -4,25 +4,31 @@ import { unchanged } from "../../decide/plans/refusal";
 import { refuseRenamingRestart } from "../../decide/state/renamed";
 import type { KnownSettings } from "../../model/host";
 import type { HostOperation } from "../operation";
-import { answer, nothingToDo, stage } from "../stage";
-import { CHECK_SECONDS } from "../timing";
-import { planReinstall, tryReinstall } from "./plan-reinstall";
+import { action, answer, nothingToDo, stage } from "../stage";
+import { CHECK_SECONDS, commandDeadline } from "../timing";
+import { planReinstall, requireFiles, tryReinstall } from "./plan-reinstall";
 
 const STAGE = "comparing k0s settings";
 
-/** What `before` and the program differ in, as far as the host does not have it already; undefined: nothing. */
-export const foreseeReinstall = stage(
+/** Plans the change from the settings `before` to the program's. Returns undefined if the host already has them. */
+export const compareSettings = stage(
     STAGE,
     CHECK_SECONDS,
     async (operation: HostOperation, before: KnownSettings, deadline: Deadline) => {
         const plan = await planReinstall(operation, before, deadline);
         if (plan === undefined) return answer(plan, nothingToDo("nothing to change"));
         if (plan.restart) requireSameName(operation);
-        await tryReinstall(operation, plan, deadline);
-        plan.notes.forEach((note) => operation.log.line(note, "quiet"));
         return answer(plan, plan.restart ? "k0s will be restarted" : "no restart is needed");
     },
 );
+
+/** The same, and checks the plan against the files and the k0s that the host has now. */
+export const foreseeReinstall = action(async (operation: HostOperation, before: KnownSettings) => {
+    const plan = await compareSettings(operation, before);
+    if (plan?.config !== undefined) await requireFiles(operation, plan.config, commandDeadline());
+    if (plan !== undefined) await tryReinstall(operation, plan, commandDeadline());
+    return plan;
+}, compareSettings.titles);
 
 function requireSameName({ hostFacts, nodeName, target, begunBefore }: HostOperation): void {
     const refusal = refuseRenamingRestart(hostFacts, nodeName);

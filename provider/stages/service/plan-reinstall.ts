@@ -227,19 +227,23 @@ function configPathIn(args: readonly string[]): string {
 
 /**
  * k0s itself reads the new flags and the new configuration before anything in force is changed: `k0s install` gets as far as
- * the service that is there already. Files that its configuration names must be there.
+ * the service that is there already. `binary`: the k0s that will run them, if not the service's.
  */
-export async function tryReinstall(operation: HostOperation, plan: ReinstallPlan, deadline: Deadline): Promise<void> {
+export async function tryReinstall(
+    operation: HostOperation,
+    plan: ReinstallPlan,
+    deadline: Deadline,
+    binary?: string,
+): Promise<void> {
     const { target, kind, inputs, hostFacts } = operation;
     if (plan.unit === undefined && plan.config === undefined) return;
-    if (plan.config !== undefined) await requireFiles(operation, plan.config, deadline);
     const [program] = hostFacts.units[kind]?.args ?? [];
     const args = await argumentsAfter(operation, plan, deadline);
     const trial = plan.config === undefined ? [] : [`--config=${TRIAL_CONFIG}`];
     try {
         if (plan.config !== undefined) await target.writeFile(TRIAL_CONFIG, plan.config.content, CONFIG_MODE, deadline);
         const rest = args.slice(1).filter((arg) => trial.length === 0 || !arg.startsWith("--config="));
-        await target.installService(program ?? inputs.k0s.installPath, kind, [...rest, ...trial], deadline);
+        await target.installService(binary ?? program ?? inputs.k0s.installPath, kind, [...rest, ...trial], deadline);
     } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         const output = error.details.output ?? "";

@@ -20,26 +20,40 @@ export const redirectKubelet = milestone(
     STAGE,
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, lost: HostPort, listedBefore: readonly string[], deadline: Deadline) => {
-        const { target, cluster, inputs, held } = operation;
-        if (!shareAddress([lost.host], await controllerAddresses(operation))) {
-            const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
-            if (isOpen) return answer(false, nothingToDo(`${withPort(lost)} accepts connections`));
-            if (!shareAddress([lost.host], listedBefore))
-                throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
-        }
-        const next = apiServerOf(cluster.config, cluster.helper.address);
-        if (shareAddress([next.host], [lost.host])) throw refusal(operation, lost, "it is spec.api.externalAddress");
-
-        const path = `${inputs.dataDir}/kubelet.conf`;
-        const server = `https://${withPort(next)}`;
-        const kubeconfig = withServer((await target.readFile(path, deadline))?.toString() ?? "", server);
-        if (kubeconfig === undefined) throw refusal(operation, lost, `${path} does not name exactly one server`);
+        const { target, held } = operation;
+        const redirect = await planRedirect(operation, lost, listedBefore, deadline);
+        if (redirect === undefined) return answer(false, nothingToDo(`${withPort(lost)} accepts connections`));
+        const { path, kubeconfig, server } = redirect;
         await held.prove();
         await target.service("stop", "worker", deadline);
         await target.writeFile(path, kubeconfig, 0o600, deadline);
         return answer(true, `to ${server}`);
     },
 );
+
+/** Returns the new kubeconfig, or undefined if the kubelet keeps its server. Changes nothing. */
+export async function planRedirect(
+    operation: HostOperation,
+    lost: HostPort,
+    listedBefore: readonly string[],
+    deadline: Deadline,
+): Promise<Readonly<Record<"path" | "kubeconfig" | "server", string>> | undefined> {
+    const { target, cluster, inputs } = operation;
+    if (!shareAddress([lost.host], await controllerAddresses(operation))) {
+        const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
+        if (isOpen) return undefined;
+        if (!shareAddress([lost.host], listedBefore))
+            throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
+    }
+    const next = apiServerOf(cluster.config, cluster.helper.address);
+    if (shareAddress([next.host], [lost.host])) throw refusal(operation, lost, "it is spec.api.externalAddress");
+
+    const path = `${inputs.dataDir}/kubelet.conf`;
+    const server = `https://${withPort(next)}`;
+    const kubeconfig = withServer((await target.readFile(path, deadline))?.toString() ?? "", server);
+    if (kubeconfig === undefined) throw refusal(operation, lost, `${path} does not name exactly one server`);
+    return { path, kubeconfig, server };
+}
 
 /** Addresses of current controllers, and of those that pulumi-mke removed. */
 async function controllerAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {

@@ -8,7 +8,6 @@ import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { proveUnchanged } from "../checks/baseline";
-import { noteFailingPods } from "../node/failing-before";
 import { restart, start } from "./install-service";
 import { putContent } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
@@ -78,7 +77,6 @@ export const restartReinstalled = milestone(
         begun: () => void,
         deadline: Deadline,
     ) => {
-        await noteFailingPods(operation);
         const { withoutApi } = await requireRestartable(operation);
         if (withoutApi)
             operation.log.line("the Kubernetes API is unavailable until this controller has restarted", "quiet");

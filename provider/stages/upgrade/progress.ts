@@ -1,13 +1,12 @@
-import type { Annotations } from "../../adapters/kube";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
+import { ownUnfinishedWork } from "../../decide/state/unfinished-turn";
 import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
-import { nodeNamed } from "../../model/named";
-import { UPGRADE_ANNOTATION, UPGRADING_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
-import { upgradeBaseline } from "../node/failing-before";
-import { type HostOperation, runsWorkloads, type Operation } from "../operation";
+import { UPGRADE_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
+import { upgradeBaseline } from "../health/baseline";
+import { type HostOperation, nodeInCluster, type Operation, runsWorkloads } from "../operation";
 import { markHost, recordOf } from "../record-operation";
 import { ownMember } from "../service/reinstall-service";
 import { stage } from "../stage";
@@ -15,23 +14,16 @@ import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
 import { readOrigin } from "./rollback";
 import { markerOf } from "../../decide/state/identity";
-import type { EtcdMemberObject, Member } from "../../model/cluster";
+import type { Member } from "../../model/cluster";
 
 const VERIFYING = "verifying the version";
 
 /** Whether an earlier run began to upgrade this node. */
 export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
-    const { hostFacts, clusterFacts, nodeName } = operation;
-    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? ownObject(operation) ?? {};
-    return markerOf(hostFacts)?.operation?.kind === "upgrade" || UPGRADING_ANNOTATION in annotations;
+    return ownUnfinishedWork(nodeInCluster(operation)).includes("upgrade");
 }
 
-function ownObject(operation: HostOperation): EtcdMemberObject | undefined {
-    const own = ownMember(operation);
-    return own && operation.clusterFacts.etcdMembers.find(({ memberId }) => memberId === own.id);
-}
-
-/** The marker lets a later run resume, the Node annotation holds other nodes back, and the cluster record permits mixed versions. */
+/** The marker lets a later run resume, and the cluster record permits mixed versions. */
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
@@ -42,19 +34,10 @@ export const recordUpgrade = stage(
         const begun = markerOf(operation.hostFacts)?.operation;
         const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
         await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
-        await annotateProgress(operation, { [UPGRADING_ANNOTATION]: to });
         if (kind === "controller") await permitMixedVersions(operation, to);
     },
+    { retriesApi: true },
 );
-
-/** Annotates the Node, or the EtcdMember of a controller without one. */
-export async function annotateProgress(operation: HostOperation, annotations: Annotations): Promise<void> {
-    const { cluster, nodeName } = operation;
-    const object = ownObject(operation);
-    if (!runsWorkloads(operation))
-        return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
-    if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);
-}
 
 export async function permitMixedVersions(
     { cluster, clusterFacts, held, inputs }: Operation,
@@ -101,7 +84,7 @@ async function outdatedPart(
     return status.version === to ? undefined : `k0s ${status.version} is running`;
 }
 
-/** Releases the nodes that wait for this one. */
+/** Removes what the upgrade has left on the host and on the cluster. */
 export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
@@ -109,9 +92,9 @@ export const completeUpgrade = stage(
         await operation.held.prove();
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
-        await annotateProgress(operation, { [UPGRADING_ANNOTATION]: null });
         await releaseUpgradeRecord(operation);
     },
+    { retriesApi: true },
 );
 
 /** Deletes the cluster's record once the controllers, without the one that was just `removed`, run one version. */

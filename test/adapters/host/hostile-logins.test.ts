@@ -7,6 +7,7 @@ import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError, ConnectionError, TimeoutError } from "../../../provider/basics/errors";
 import type { Connection } from "../../../provider/model/inputs";
+import { runAlone } from "../../../provider/stages/hooks";
 import { skipWithout } from "../../world/support/real-parts";
 import { TestUser, type TestUserOptions, USER_PARTS } from "../../world/support/sshd";
 import { ANY_MACHINE, describeOverSshd, HOST, soon } from "./over-sshd";
@@ -127,10 +128,10 @@ describeOverSshd("a login over a real sshd", (scene) => {
 
     it("that answers with 5 MB of anything shows the end of it, without what moves a cursor", async () => {
         const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
-        const { exitCode, output } = await host.runCommand(
-            "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3",
-            soon(),
-        );
+        const { exitCode, output } = await runAlone(host, "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3", {
+            stage: "running a hook",
+            deadline: soon(),
+        });
         assert.equal(exitCode, 3);
         assert.ok(output.length < 50_000 && output.endsWith("end\n"));
         const error = new CommandError({ stage: "running a hook", host: HOST, what: "failed", exitCode, output });

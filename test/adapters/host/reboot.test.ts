@@ -11,10 +11,14 @@ describe("the script that asks whether a reboot is required", () => {
     beforeEach(() => void (folder = temporaryFolder("reboot")));
     afterEach(() => folder.remove());
 
-    /** Runs it with only these tools, each of which exits with the given code. */
+    /** Runs it with only these tools, each of which exits with the given code. With 2, it does not know its subcommand. */
     function answerWith(tools: Readonly<Record<string, number>>): string {
         for (const [name, code] of Object.entries(tools))
-            writeFileSync(join(folder.path, name), `#!/bin/sh\nexit ${code}\n`, { mode: 0o755 });
+            writeFileSync(
+                join(folder.path, name),
+                `#!/bin/sh\ncase $* in *--help) exit ${code === 2 ? 2 : 0} ;; esac\nexit ${code}\n`,
+                { mode: 0o755 },
+            );
         const env = { PATH: folder.path, FLAG_FILE: join(folder.path, "flag") };
         const input = programBody("reboot-required");
         const { stdout, stderr } = spawnSync("/bin/sh", ["-eu"], { input, env, encoding: "utf8" });
@@ -26,6 +30,9 @@ describe("the script that asks whether a reboot is required", () => {
         [{ dpkg: 0 }, "no"],
         [{ "needs-restarting": 1 }, "yes"],
         [{ "needs-restarting": 0 }, "no"],
+        [{ dnf5: 1 }, "yes"],
+        [{ dnf5: 0 }, "no"],
+        [{ dnf5: 2 }, "unknown"],
         [{ zypper: 102 }, "yes"],
         [{ zypper: 0 }, "no"],
         [{ zypper: 7 }, "zypper needs-rebooting exited with code 7:"],

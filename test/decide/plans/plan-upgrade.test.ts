@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
+import { planTurn, type TurnPlan, type TurnSituation } from "../../../provider/decide/plans/plan-turn";
+import { changesOf } from "../../../provider/decide/tasks/changes";
 import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
-import { planUpgrade, type Upgrade, type UpgradeSituation } from "../../../provider/decide/plans/plan-upgrade";
 import type { Bag } from "../../../provider/model/bag";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
@@ -26,27 +27,35 @@ const UPGRADED = {
 function decide(
     name: string,
     facts: Partial<ClusterFacts>,
-    change: Partial<UpgradeSituation> = {},
-): ReturnType<typeof planUpgrade> {
+    change: Partial<TurnSituation> = {},
+): ReturnType<typeof planTurn> {
     const kind = name.startsWith("w") ? "worker" : "controller";
-    return planUpgrade({
+    const inputs = completeInputs(kind, {});
+    const host = (kind === "worker" ? workerHost : controllerHost)(name, { marker: marker(name, kind) });
+    return planTurn({
         target: TARGET,
-        inputs: completeInputs(kind, {}),
-        host: (kind === "worker" ? workerHost : controllerHost)(name, { marker: marker(name, kind) }),
+        inputs,
+        host,
         cluster: { ...BASE, ...facts },
         nodeName: name,
         peerAddress: address(name),
         repair: { drift: [], action: "nothing", uncordon: false, lookAgain: false },
-        changesSettings: false,
+        changes: changesOf(inputs, host),
+        previous: inputs,
+        declared: [],
+        rollback: undefined,
+        api: {},
+        postponesMaintenance: false,
+        stoppedAt: undefined,
         inProgress: [],
         departing: { nodeNames: [], memberIds: [] },
         ...change,
     });
 }
 
-function planned(...args: Parameters<typeof decide>): Upgrade {
+function planned(...args: Parameters<typeof decide>): TurnPlan {
     const plan = decide(...args);
-    assert.equal(plan?.kind, "upgrade");
+    assert.ok("upgrade" in plan && plan.upgrade !== undefined);
     return plan;
 }
 
@@ -68,7 +77,7 @@ describe("planning an upgrade", () => {
     ] as const) {
         it(`refuses ${title}`, () => {
             const plan = decide("c3", facts);
-            assert.equal(plan?.kind, "refuse");
+            assert.ok("kind" in plan);
             assert.match(plan.what, expected);
         });
     }

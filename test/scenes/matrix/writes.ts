@@ -75,6 +75,7 @@ const PROGRAM_WRITES: Readonly<Record<string, Write>> = {
     "upload-begin": "join",
     "upload-finish": "join",
     "release-pod-addresses": "pod-network",
+    "delete-pod-routes": "pod-network",
     reset: "reset",
     "clean-up": "folders",
 };

@@ -1,5 +1,14 @@
 import type { RolloutCase } from "./fleet";
 import { MAINTENANCE_CASES } from "./maintenance-cases";
 import { RISK_CASES } from "./risk-cases";
+import { SUCCESSOR_CASES } from "./successor-cases";
+import { TABLE_CASES } from "./table-cases";
+import { TURN_CASES } from "./turn-cases";
 
-export const ROLLOUT_CASES: readonly RolloutCase[] = [...RISK_CASES, ...MAINTENANCE_CASES];
+export const ROLLOUT_CASES: readonly RolloutCase[] = [
+    ...RISK_CASES,
+    ...MAINTENANCE_CASES,
+    ...TURN_CASES,
+    ...SUCCESSOR_CASES,
+    ...TABLE_CASES,
+];

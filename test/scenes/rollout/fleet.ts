@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { CustomResource } from "@pulumi/pulumi";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import type { Bag } from "../../../provider/model/bag";
 import type { Topic } from "../../../provider/model/topics";
@@ -16,6 +17,8 @@ const SETTLE_SECONDS = 150;
 export interface FleetProgram {
     readonly controllers: readonly string[];
     readonly workers?: readonly string[];
+    /** The hosts of a second pool, `other`. */
+    readonly others?: readonly string[];
     readonly all?: Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
     readonly plane?: Partial<MkeControlPlaneArgs>;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
@@ -34,6 +37,9 @@ export interface RolloutCase {
 
 /** A simulated cluster and the stack that manages it. Requires `hurryTime`. */
 export class Fleet {
+    /** What the provider logged in the latest run, if the runner captures it. */
+    log = "";
+
     private constructor(
         readonly sim: Simulation,
         readonly stack: Stack,
@@ -44,10 +50,10 @@ export class Fleet {
         const sim = await startSimulation({ speed: 1, wobble: false, seed });
         try {
             const config = isUnbalanced ? {} : BALANCED;
-            MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed}.${11 + at}` }));
+            MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed % 256}.${11 + at}` }));
             sim.bootstrapController("c1", config);
             for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
-            for (const name of start.workers ?? []) sim.addSettled(name, "worker");
+            for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addSettled(name, "worker");
             const fleet = new Fleet(sim, new Stack("stack", await sim.anotherBastion(), []), start);
             await fleet.up();
             await play(fleet);
@@ -60,7 +66,7 @@ export class Fleet {
     /** `pulumi up`, with these changes to the case's first program. */
     async run(changes: Partial<FleetProgram> = {}, options: UpOptions = {}): Promise<readonly Outcome[]> {
         const { sim, stack, start } = this;
-        const { controllers, workers = [], plane, pool } = { ...start, ...changes };
+        const { controllers, workers = [], others, plane, pool } = { ...start, ...changes };
         const hostsOf = (names: readonly string[]): Record<string, string> =>
             Object.fromEntries(names.map((name, at) => [`n${at + 1}`, sim.find(name).address]));
         const { program, dependencies } = await register(stack.name, () => {
@@ -68,8 +74,10 @@ export class Fleet {
             const shared = { connection, ...start.all, ...changes.all };
             const { nodes, cluster } = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(controllers), ...plane });
             const workerPool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: hostsOf(workers), ...pool });
-            return [...Object.values(nodes), ...Object.values(workerPool.nodes)];
+            const other = others && new MkeWorkerPool("other", { ...shared, cluster, hosts: hostsOf(others) });
+            return [nodes, workerPool.nodes, other?.nodes ?? {}].flatMap((one) => Object.values<CustomResource>(one));
         });
+        this.log = "";
         return stack.up(program, { ...options, dependencies });
     }
 

@@ -51,10 +51,10 @@ export const RISK_CASES: readonly RolloutCase[] = [
         start: { controllers: ["c1"], workers: WORKERS },
         async play(fleet) {
             for (const name of WORKERS) fleet.sim.find(name).files.write(DROP_IN, LEGACY_DROP_IN);
-            const errors = await fleet.tryUp(FLAG);
+            assert.match(await fleet.tryUp(FLAG), /k0s does not stay up/);
             const [first = "", ...others] = new Set(fleet.restarted);
             assert.deepEqual(others, []);
-            assert.match(errors, new RegExp(`the rollout stopped at ${first}`));
+            assert.match(fleet.log, new RegExp(`update deferred: the rollout stopped at ${first}`));
         },
     },
     {

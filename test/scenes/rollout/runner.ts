@@ -4,4 +4,15 @@ import { serveCases } from "../../world/soak/forked";
 import { ROLLOUT_CASES } from "./cases";
 import { Fleet } from "./fleet";
 
-serveCases((index) => Fleet.use(index + 1, ROLLOUT_CASES[index] ?? assert.fail(`there is no case ${index}`)));
+process.env["PULUMI_MKE_LOG"] = "normal";
+
+serveCases((index) => {
+    const { play, ...rest } = ROLLOUT_CASES[index] ?? assert.fail(`there is no case ${index}`);
+    return Fleet.use(index + 1, {
+        ...rest,
+        play(fleet) {
+            process.stdout.write = (text: string) => Boolean((fleet.log += text));
+            return play(fleet);
+        },
+    });
+});

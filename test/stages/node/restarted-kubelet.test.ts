@@ -114,7 +114,7 @@ describe("the evidence that a started kubelet works", () => {
 
     it("is its next renewal if a pod was failing before, because no probe follows", async () => {
         const operation = worker();
-        operation.progress.failingBefore = ["kube-proxy"];
+        operation.progress.baseline = { "pod:kube-proxy": { status: "failing" } };
         await assert.rejects(waitForRestarted(operation), NOT_RENEWING);
     });
 

@@ -4,9 +4,8 @@ import { parseDaemonSet, parseSystemPod } from "../../../provider/adapters/kube/
 import { ConnectionError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
 import type { DaemonSet, SystemPod } from "../../../provider/model/system-pods";
+import { takeBaseline, upgradeBaseline } from "../../../provider/stages/health/baseline";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
-import { recordOf } from "../../../provider/stages/record-operation";
-import { noteFailingPods, upgradeBaseline } from "../../../provider/stages/node/failing-before";
 import { cluster, node, NOW } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
@@ -106,7 +105,7 @@ describe("waiting for k0s's pods on a Node", () => {
 
     it('only warns with waitFor: "registered", for the successor of a dead node, and of an earlier failure', async () => {
         const [successor, restarted] = [withPods(BROKEN), withPods(BROKEN)];
-        await noteFailingPods(restarted.operation);
+        await takeBaseline(restarted.operation, { isUpgrade: false });
         for (const world of [
             withPods(BROKEN, { inputs: { waitFor: "registered" } }),
             { ...successor, operation: { ...successor.operation, isRepair: true } },
@@ -119,7 +118,7 @@ describe("waiting for k0s's pods on a Node", () => {
 
     it("does not excuse a pod that was only NotReady because its Node was down", async () => {
         const world = withPods(withProxy({ ready: false }));
-        await noteFailingPods(world.operation);
+        await takeBaseline(world.operation, { isUpgrade: false });
         await assert.rejects(wait(world), /kube-proxy-zd9wp is not Ready/);
     });
 
@@ -128,7 +127,7 @@ describe("waiting for k0s's pods on a Node", () => {
             cluster: cluster({ upgrade: { owner: "stack", versions: [] } }),
             daemonSets: DAEMON_SETS.map((one) => ({ ...one, rollingOut: true })),
         });
-        await noteFailingPods(world.operation);
+        await takeBaseline(world.operation, { isUpgrade: false });
         await assert.rejects(wait(world), /ErrImageNeverPull/);
     });
 
@@ -139,7 +138,9 @@ describe("waiting for k0s's pods on a Node", () => {
             fault: { ...NO_IMAGE, reason: "CrashLoopBackOff" },
         });
         const upgraded = async (atStart: readonly SystemPod[]): Promise<void> => {
-            const { operation } = withPods(crashing);
+            const { operation } = withPods(crashing, {
+                cluster: cluster({ upgrade: { owner: "stack", versions: [] } }),
+            });
             const { kube } = operation.cluster;
             Object.assign(kube.system, {
                 podsByNode: async () =>
@@ -149,8 +150,7 @@ describe("waiting for k0s's pods on a Node", () => {
                     ]),
             });
             await kube.annotateCluster(await upgradeBaseline(kube));
-            operation.progress.marked = { record: recordOf(operation, "upgrade"), put: undefined };
-            await noteFailingPods(operation);
+            await takeBaseline(operation, { isUpgrade: true });
             await wait({ operation });
         };
         await upgraded(crashing);

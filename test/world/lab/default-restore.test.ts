@@ -90,6 +90,9 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
         await addMachine(w2);
         await timed("the bootstrap", () => lab().engine.up(defaultProgram(cluster)));
         assert.equal(readdirSync(folder.path).length, 1);
+        // The workers are about to receive the pod CIDRs of these routes.
+        for (const worker of cluster.workers)
+            await eventually(120, async () => assert.equal(await on(worker, "ip route show proto 17 | wc -l"), "4\n"));
     });
 
     it("restores that backup on a new machine at a new address", async () => {
@@ -101,6 +104,7 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
         await timed("the restore", () => restore(readdirSync(folder.path).join(), id, ...gone));
         const revision = await on(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
         assert.ok(Number(revision) > 1e9, revision);
+        await Clients.assertReachable(c4, cluster.workers);
     });
 
     it("has three controllers and serves a client on each worker after one up --refresh", () =>

@@ -99,6 +99,15 @@ EOF
   systemctl --root="$1" -q enable lab-image
 }
 
+# Without kube-router, the machine x.x.x.N has the pod range 10.245.N.0/24, and static routes to those of the others.
+pod_network() {
+  local n config=$1/etc/cni/net.d/10-lab.conflist
+  [ ! -e "$config" ] || sed -i "s/10\.244\.0\.0/10.245.${2##*.}.0/" "$config"
+  for n in $(seq 11 39); do
+    [ "$n" = "${2##*.}" ] || printf '[Route]\nDestination=10.245.%s.0/24\nGateway=%s.%s\n' "$n" "${2%.*}" "$n"
+  done >> "$1/etc/systemd/network/10-host0.network"
+}
+
 # The pid may have been given to another program since.
 running() { [ -s "$LAB_DIR/hosts/$1/pid" ] && [ "$(cat "/proc/$(cat "$LAB_DIR/hosts/$1/pid")/comm" 2>/dev/null)" = systemd-nspawn ]; }
 
@@ -111,6 +120,7 @@ up() {
   mkdir -p "$h"/{upper,work,root,data}
   mountpoint -q "$h/root" || mount -t overlay overlay -o "lowerdir=$lower,upperdir=$h/upper,workdir=$h/work" "$h/root"
   printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n' "$addr" "$GATEWAY" > "$h/root/etc/systemd/network/10-host0.network"
+  pod_network "$h/root" "$addr"
   echo "$name" > "$h/root/etc/hostname"
   printf '127.0.0.1 localhost\n%s %s\n' "$addr" "$name" > "$h/root/etc/hosts"
   [ -s "$h/root/etc/machine-id" ] || systemd-machine-id-setup --root="$h/root" >/dev/null 2>&1

@@ -15,14 +15,11 @@ const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
 const ALL = [...CONTROLLERS, ...WORKERS];
 const LOG = "/etc/maintenance.log";
 
-/** The recipe of docs/guides/maintenance.md: kube-router is Ready before its BGP sessions are back. */
-const ROUTES = `until [ "$(awk '$2 != "00000000" && $3 != "00000000" && NR > 1' /proc/net/route | wc -l)" -ge ${ALL.length - 1} ]; do sleep 1; done`;
-
 /** The taint stops a node's own client before the node goes down. */
 function round(id: string, reboot: "always" | "if-required") {
     const commands = [`echo ${id} >> ${LOG}`, "touch /run/reboot-required"];
     return {
-        maintenance: { id, commands, reboot, verify: [ROUTES] },
+        maintenance: { id, commands, reboot },
         drain: { evictTaint: "example.com/evict=true:NoExecute" },
     };
 }
@@ -66,13 +63,16 @@ describeOnDefaultCluster("a default cluster is patched and rebooted", CONTROLLER
         watchers.push(firmware, logs);
     });
 
-    it("runs a command on every node and reboots it in one up, without a failed request", async () => {
-        cluster = { ...cluster, controlPlane: round("a", "always"), pool: round("a", "if-required") };
-        await up("the maintenance");
-        assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3", "w1", "w2"]);
-        assert.deepEqual(await runsOf("a", ALL), [1, 1, 1, 1, 1]);
-        await assertInService();
-    });
+    for (const id of ["first", "second"]) {
+        it(`patches and reboots every node a ${id} time in one up, without a failed request`, async () => {
+            cluster = { ...cluster, controlPlane: round(id, "always"), pool: round(id, "if-required") };
+            firmware.rebooted.length = 0;
+            await up("the maintenance");
+            assert.deepEqual([...firmware.rebooted].sort(), ["c1", "c2", "c3", "w1", "w2"]);
+            assert.deepEqual(await runsOf(id, ALL), [1, 1, 1, 1, 1]);
+            await assertInService();
+        });
+    }
 
     it("resumes a run that was killed during a controller's reboot", async () => {
         const { engine } = lab();

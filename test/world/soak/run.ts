@@ -1,10 +1,11 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|slips|incidents|restore] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|rollouts|slips|incidents|restore] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { combinedEdits } from "./combined-edits";
 import { EditLife } from "./edits";
 import { EDITS_WITH_INCIDENTS } from "./incident-catalogue";
 import { runPlanted } from "./planted";
+import { rolloutLife } from "./rollouts";
 import { hurryTime } from "./time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { restoreLife } from "./restore";
@@ -28,6 +29,7 @@ const MODES = new Map<string, Live>([
     ["pairs", combinedEdits],
     ["bootstrap", bootstrapLife],
     ["restore", restoreLife],
+    ["rollouts", rolloutLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
     ["slips", (lot, lives) => SlipLife.live(lot, lives)],
     ["incidents", (lot, lives) => SlipLife.live(lot, lives, EDITS_WITH_INCIDENTS)],

@@ -65,6 +65,7 @@ export function fakeHost(
         runCommand: async () => ({ exitCode: 0, output: "" }),
         service: nothing,
         releasePodAddresses: nothing,
+        deletePodRoutes: nothing,
         serviceState: async () => ({ active: "active", sub: "running", restarts: 0 }),
         journal: async () => "",
         backUp: async ({ directory, name }) => ({ path: `${directory}/${name}`, size: 3, sha256: "ab", without: [] }),

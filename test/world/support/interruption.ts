@@ -23,6 +23,9 @@ const open = new Set<World>();
 
 /** A simulated cluster of c1 and some of c2, c3 and w1, and the provider as Pulumi drives it. */
 export class World {
+    /** Set after a kill. Until then, the worlds of a test share one run. */
+    private run: Run | undefined;
+
     private constructor(readonly sim: Simulation) {
         open.add(this);
     }
@@ -51,6 +54,15 @@ export class World {
         return nodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
     }
 
+    /** A killed process remembers nothing. Other worlds may be running side by side, so only this one gets a new run. */
+    startNewRun(): void {
+        this.run = new Run();
+    }
+
+    private providerOf(name: string): NodeProvider {
+        return this.run ? nodeProvider(name.startsWith("w") ? "worker" : "controller", this.run) : World.kindOf(name);
+    }
+
     inputs(name: string, more: Bag = {}): Bag {
         const helpers = ["c1", "c2", "c3"].filter((one) => one !== name && !one.startsWith("w"));
         return {
@@ -65,21 +77,21 @@ export class World {
     }
 
     async checked(name: string, more: Bag = {}): Promise<Bag> {
-        return checked(World.kindOf(name), this.inputs(name, more));
+        return checked(this.providerOf(name), this.inputs(name, more));
     }
 
     async create(name: string, more: Bag = {}): Promise<{ id: string; outs: Bag }> {
-        return created(World.kindOf(name), this.inputs(name, more));
+        return created(this.providerOf(name), this.inputs(name, more));
     }
 
     async refresh(name: string, { id, outs }: { id: string; outs: Bag }): Promise<Bag> {
-        const { props } = await World.kindOf(name).read(id, outs);
+        const { props } = await this.providerOf(name).read(id, outs);
         if (props === undefined) throw new Error(`${name} is gone`);
         return props;
     }
 
     async update(name: string, id: string, outs: Bag, more: Bag = {}): Promise<Bag> {
-        return (await World.kindOf(name).update(id, outs, await this.checked(name, more))).outs;
+        return (await this.providerOf(name).update(id, outs, await this.checked(name, more))).outs;
     }
 
     /** The last one that is open takes along what this process keeps of all of them. */
@@ -253,6 +265,7 @@ export async function killed(world: World, action: () => Promise<unknown>): Prom
     } finally {
         world.sim.onEvent(undefined);
         world.sim.cutOff(false);
+        world.startNewRun();
     }
 }
 

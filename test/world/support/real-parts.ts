@@ -35,6 +35,7 @@ const PARTS = {
     age: [inLabOrPath("age"), "apt-get install age"],
     chromium: [inLabOrPath("chromium"), "apt-get install chromium"],
     jq: [inLabOrPath("jq"), "apt-get install jq"],
+    flock: [inLabOrPath("flock"), "apt-get install util-linux"],
     bash: [inLabOrPath("bash"), "apt-get install bash"],
     dash: [inLabOrPath("dash"), "apt-get install dash"],
     busybox: [inLabOrPath("busybox"), "apt-get install busybox"],

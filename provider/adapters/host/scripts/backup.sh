@@ -161,7 +161,7 @@ remove_old() {
     for old in "$DIRECTORY"/*; do
         [ "$old" != "$final" ] || continue
         printf '%s\n' "${old##*/}"
-    done | grep -E '^[0-9]{8}T[0-9]{6}Z-.+-(before|after)-(add|remove)\.tar\.gz$' | sort -r | tail -n "+$KEEP" |
+    done | grep -E '^[0-9]{8}T[0-9]{6}Z-.+-(before|after)-(add|remove|reboot)\.tar\.gz$' | sort -r | tail -n "+$KEEP" |
         while IFS= read -r old; do [ "$DIRECTORY/$old" = "${SPARE:-}" ] || rm -f "$DIRECTORY/$old"; done
 }
 

@@ -429,6 +429,10 @@ pod_network() {
     { ip -o addr show dev kube-bridge scope global 2>/dev/null || true; } | while read -r _ _ _ address _; do
         say router-gateway "$address"
     done
+    for family in -4 -6; do ip "$family" route show proto 17 2>/dev/null || true; done | while read -r cidr route; do
+        # BusyBox may ignore the filter.
+        case $route in *"dev kube-bridge"*) ;; *) say router-route "$cidr" ;; esac
+    done
 }
 
 k0sctl_lock() {

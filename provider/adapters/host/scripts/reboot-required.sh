@@ -17,8 +17,12 @@ ask() {
 
 if [ -e "$FLAG_FILE" ]; then
     printf yes
+elif have dnf5 && dnf5 needs-restarting --help >/dev/null 2>&1; then
+    ask 1 dnf5 needs-restarting
 elif have needs-restarting; then
     ask 1 needs-restarting -r
+elif have dnf && ! have dnf5 && dnf --help 2>/dev/null | grep -q '^needs-restarting'; then
+    ask 1 dnf needs-restarting -r
 elif have zypper; then
     ask 102 zypper needs-rebooting
 elif have dpkg; then

@@ -1,12 +1,23 @@
 #!/bin/sh
-# in:  COMMAND (the program's own)
-# out: first line its exit code, then the end of what it said, without lines that look like secrets
+# in:  COMMAND (the program's own), LOCK_FILE
+# out: first line its exit code, then the end of what it said, without lines that look like secrets; or `busy`
 #
 # This very shell reads it, so that no process list shows it; in a shell of its own, which it may leave. There is no `||` around
 # it: a `set -e` in it would have no effect.
 
+# This shell outlives its connection and holds the lock until the command ends. A daemon that the command starts must not inherit it.
+if have flock && [ -w "${LOCK_FILE%/*}" ]; then
+    (umask 077 && : >>"$LOCK_FILE")
+    exec 9>>"$LOCK_FILE"
+    if ! flock -n 9; then
+        printf busy
+        exit 0
+    fi
+fi
+
 set +e
 said=$(
+    exec 9>&-
     set +u
     eval "$COMMAND" 2>&1
 )

@@ -61,7 +61,9 @@ function startSandbox(cluster: SimCluster, pod: KubeObject): void {
     const kubelet = cluster.kubelets.get(String(pod.spec?.["nodeName"]));
     const error = kubelet?.running === true ? addPod(kubelet.host) : "";
     if (kubelet !== undefined && error === undefined) {
-        const status = { phase: "Running", podIP: rangesOn(kubelet.host)[0]?.replace(".0/24", ".2") };
+        const status = kubelet.host.hasDiskPressure
+            ? { phase: "Failed", reason: "Evicted", message: "The node had condition: [DiskPressure]." }
+            : { phase: "Running", podIP: rangesOn(kubelet.host)[0]?.replace(".0/24", ".2") };
         return cluster.store.update(RESOURCES.pods, name, (changed) => void (changed.status = status), namespace);
     }
     if (error) kubelet?.host.units.installed?.log(sandboxErrorLine(name, error, cluster.now()));

@@ -5,23 +5,23 @@ import type { SimCluster } from "./cluster";
 const NAMESPACE = "kube-system";
 
 /** Simulated clusters have none of k0s's DaemonSets unless a test adds them. Each kubelet starts their pods when it registers. */
-export function addDaemonSet({ store }: SimCluster, name: string): void {
-    const labels = { "k0s.k0sproject.io/stack": name.replace("-", "") };
+export function addDaemonSet({ store }: SimCluster, name: string, namespace = NAMESPACE): void {
+    const labels = namespace !== NAMESPACE ? {} : { "k0s.k0sproject.io/stack": name.replace("-", "") };
     const spec = { template: { spec: { tolerations: [{ operator: "Exists" }] } } };
-    store.create(RESOURCES.daemonSets, { metadata: { name, namespace: NAMESPACE, labels }, spec });
+    store.create(RESOURCES.daemonSets, { metadata: { name, namespace, labels }, spec });
 }
 
 /** Creates the Node's pod of each DaemonSet, or updates its status. */
 export function syncSystemPods({ store }: SimCluster, host: SimHost, nodeName: string): void {
-    for (const { metadata } of store.list(RESOURCES.daemonSets, NAMESPACE)) {
-        const pod = systemPod(metadata.name, nodeName, host.missingImages.has(metadata.name));
-        store.delete(RESOURCES.pods, pod.metadata.name, NAMESPACE);
+    for (const { metadata } of store.list(RESOURCES.daemonSets)) {
+        const pod = systemPod(metadata, nodeName, host.missingImages.has(metadata.name));
+        store.delete(RESOURCES.pods, pod.metadata.name, metadata.namespace);
         store.create(RESOURCES.pods, pod);
     }
 }
 
 function systemPod(
-    component: string,
+    { name: component, namespace = NAMESPACE }: KubeObject["metadata"],
     nodeName: string,
     lacksImage: boolean,
 ): Pick<KubeObject, "metadata" | "spec" | "status"> {
@@ -30,7 +30,7 @@ function systemPod(
         ? { waiting: { reason: "ErrImageNeverPull", message: neverPull(component) } }
         : { running: {} };
     return {
-        metadata: { name: `${component}-${nodeName}`, namespace: NAMESPACE, ownerReferences: [owner] },
+        metadata: { name: `${component}-${nodeName}`, namespace, ownerReferences: [owner] },
         spec: { nodeName, containers: [{ name: component }] },
         status: {
             phase: lacksImage ? "Pending" : "Running",

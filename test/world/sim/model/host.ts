@@ -80,6 +80,16 @@ export class SimHost {
     cniError: string | undefined;
     /** The addresses of `kube-bridge`, which a reboot deletes. */
     gateways: string[] = [];
+    /** Pod CIDRs that kube-router still routes to nodes that are gone. A reboot deletes them. */
+    routes: string[] = [];
+    /** Pod traffic between nodes that does not arrive. */
+    dropsPodTraffic: "inbound" | "outbound" | undefined;
+    /** Its kubelet rejects new pods. */
+    hasDiskPressure = false;
+    /** It has a tool that reports whether a reboot is required. */
+    reportsReboots = true;
+    /** The simulated second until which a command of an earlier connection holds the command lock. */
+    commandRunsUntil = 0;
     /** `AllowTcpForwarding no` in its sshd_config. */
     forbidsForwarding = false;
     private readonly rules: FirewallRule[] = [];
@@ -150,6 +160,7 @@ export class SimHost {
         this.world.act(() => {
             this.powered = false;
             this.gateways = [];
+            this.routes = [];
             this.happened("power off");
             this.units.powerOff();
             this.world.disconnect(this);
@@ -209,6 +220,7 @@ export class SimHost {
             this.hostKey = newHostKey();
             this.kubeletName = undefined;
             this.gateways = [];
+            this.routes = [];
             this.powered = true;
             this.furnish();
         });

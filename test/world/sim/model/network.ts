@@ -75,9 +75,19 @@ export class Network {
         if (balancer !== undefined) return this.balanced(from, balancer, port);
         const moved = from === undefined ? this.elastic.get(address) : undefined;
         const host = moved ?? this.machines.get(address) ?? this.named(address);
+        if (host === undefined && from !== undefined) return this.toPod(from, address);
         if (host === undefined || !host.powered || host.drops(from, port)) return { verdict: "blocked", host };
         const to = host.addresses.map(oneSpelling).includes(address) ? address : host.address;
         return this.arrive(host, port, host === from, to);
+    }
+
+    /** No simulated pod listens, so a connection that arrives is refused. */
+    private toPod(from: SimHost, address: string): Route {
+        const network = address.replace(/\d+$/, "");
+        const host = [from, ...this.hosts].find(({ gateways }) => gateways.includes(`${network}1/24`));
+        const isDropped = host !== from && (from.dropsPodTraffic === "outbound" || host?.dropsPodTraffic === "inbound");
+        const arrives = host !== undefined && !isDropped && !host.routes.includes(`${network}0/24`);
+        return { verdict: arrives ? "refused" : "blocked", host };
     }
 
     private balanced(from: SimHost | undefined, { hosts, ports }: Balancer, given: number): Route {

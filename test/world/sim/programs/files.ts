@@ -113,7 +113,8 @@ export const download: Program = (host, values) => {
 };
 
 /** Of a shell it knows `echo`, a single `touch` and `exit`, which is what tests say in hooks. */
-export const runCommand: Program = ({ files }, values) => {
+export const runCommand: Program = ({ files, world, commandRunsUntil }, values) => {
+    if (world.clock.now < commandRunsUntil) return "busy";
     const [word, ...rest] = values.get("COMMAND").split(" ");
     const text = rest.join(" ");
     if (word === "exit") return `${text}\nit failed\n`;

@@ -55,6 +55,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "reboot-required": service.rebootRequired,
     reboot: service.reboot,
     "release-pod-addresses": k0s.releasePodAddresses,
+    "delete-pod-routes": k0s.deletePodRoutes,
 };
 
 /** Values that hold secrets or bulk are not kept in the log of events. */

@@ -94,6 +94,11 @@ export const releasePodAddresses: Program = (host, values) => {
     return "";
 };
 
+export const deletePodRoutes: Program = (host, values) => {
+    host.routes = host.routes.filter((cidr) => !values.lines("CIDRS").includes(cidr));
+    return "";
+};
+
 /** What `k0s reset` removes; a mount point stays, empty. */
 export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string): void {
     for (const directory of [kubeletRootDir, dataDir]) removeDirectory(host, directory);

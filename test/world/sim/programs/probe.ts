@@ -33,6 +33,7 @@ export const probe: Program = (host, values) => {
         ...programFiles(host, values.get("MARKER")),
         ...file(host, "router-config-b64", ROUTER_CONFIG),
         ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
+        ...host.routes.map((cidr): Line => ["router-route", cidr]),
         ...lock(host),
         ["end", ""],
     ];

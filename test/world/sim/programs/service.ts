@@ -53,7 +53,8 @@ export const service: Program = (host, values) => {
     return "";
 };
 
-export const rebootRequired: Program = ({ files }, values) => (files.exists(values.get("FLAG_FILE")) ? "yes" : "no");
+export const rebootRequired: Program = ({ files, reportsReboots }, values) =>
+    files.exists(values.get("FLAG_FILE")) ? "yes" : reportsReboots ? "no" : "unknown";
 
 /** Only the kubelet's socket: the simulation runs no node-local balancer. */
 export const listListeners: Program = (host) =>

@@ -1,0 +1,159 @@
+/** What an update does to a running node, whatever causes it: a version, maintenance, a setting or a redirect (safety.md 36). */
+import { shortList } from "../../basics/text";
+import { addressesOf } from "../../model/addresses";
+import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { isOlder } from "../../model/k0s-version";
+import type { Maintenance } from "../../model/maintenance";
+import { nodeNamed } from "../../model/named";
+import type { Disruption } from "../../model/turn";
+import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { identityOf } from "../host/taints";
+import type { Problem } from "../state/cluster-health";
+import { hasWorkingKubelet } from "../state/readiness";
+import { refuseRenamingRestart } from "../state/renamed";
+import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
+import { type Changes, expectsRestart } from "../tasks/changes";
+import {
+    isDisruptive,
+    type MaintenanceSituation,
+    planMaintenance,
+    PLANNING_MAINTENANCE,
+    refuseUnprovableReboot,
+} from "./plan-maintenance";
+import type { Rollback } from "./plan-rollback";
+import { installedVersion, isSettled, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "./plan-upgrade";
+import type { Refusal } from "./refusal";
+import { needsNoRepair, type Repair } from "./repair-plan";
+import { type ApiAccess, strandedWorkers } from "./stranded";
+import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
+
+export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
+    readonly repair: Repair;
+    readonly changes: Changes;
+    readonly rollback: Rollback | undefined;
+    readonly api: ApiAccess;
+    /** This update only repairs the node, and a later one does its maintenance. */
+    readonly postponesMaintenance: boolean;
+}
+
+export interface TurnPlan {
+    readonly upgrade: Upgrade | undefined;
+    readonly maintenance: Maintenance | undefined;
+    readonly disruption: Disruption;
+    /** The program asks for the disruption, so it can wait. A repair never waits. */
+    readonly isVoluntary: boolean;
+    readonly drain: boolean;
+    /** An earlier run changed the node, and no proof has passed since. */
+    readonly resumes: boolean;
+    /** The node's unfinished maintenance is postponed, so the node keeps its cordon and its record. */
+    readonly staysOpen: boolean;
+    readonly blockers: readonly Problem[];
+    readonly warnings: readonly string[];
+}
+
+export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
+    const { target, host, inputs, repair, changes, rollback } = situation;
+    const upgrade =
+        target === undefined
+            ? undefined
+            : planUpgrade({ ...situation, target, changesSettings: changes.settings !== undefined });
+    if (upgrade?.kind === "refuse") return upgrade;
+    const maintenance = mayMaintain(situation, upgrade) ? planMaintenance(situation) : undefined;
+    const refusal = refuseDisruption(situation, upgrade, maintenance);
+    if (refusal !== undefined) return refusal;
+
+    const leavesService = upgrade?.restart === true || isDisruptive(maintenance);
+    const restarts = repair.isPreventive === true || expectsRestart(inputs, host, changes);
+    const reboots = isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never";
+    const isVoluntary = leavesService || (restarts && needsNoRepair(repair) && rollback === undefined);
+    return {
+        upgrade,
+        maintenance,
+        disruption: reboots ? "reboot" : leavesService || restarts || rollback !== undefined ? "restart" : "none",
+        isVoluntary,
+        drain: leavesService && whyNotDrained(situation) === undefined,
+        resumes: awaitsProof(situation),
+        staysOpen: maintenance === undefined && ownUnfinishedWork(situation).includes("maintenance"),
+        blockers: [
+            ...(isVoluntary ? failureBlockers(situation) : []),
+            ...(leavesService ? healthBlockers(situation) : []),
+        ],
+        warnings: reboots ? rebootWarnings(situation) : [],
+    };
+}
+
+/** True if the turn has an upgrade or a maintenance, or what is left of one. */
+export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
+    return upgrade !== undefined || maintenance !== undefined;
+}
+
+/** A broken node is repaired first, unless its own last turn may have broken it: the commands can then be the repair. */
+function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
+    const { postponesMaintenance, host, target } = situation;
+    const isBehind = target !== undefined && isOlder(installedVersion(host) ?? target, target);
+    const mayFix = !isBehind && ownUnfinishedWork(situation).length > 0;
+    return !postponesMaintenance && (upgrade !== undefined || isSettled(situation) || mayFix);
+}
+
+/** Changed settings are checked later, because only the files on the host show whether they need a restart. */
+function refuseDisruption(
+    situation: TurnSituation,
+    upgrade: Upgrade | undefined,
+    maintenance: Maintenance | undefined,
+): Refusal | undefined {
+    const { host, nodeName, changes, repair, rollback } = situation;
+    const renamed = refuseRenamingRestart(host, nodeName);
+    if (upgrade?.restart === true && renamed !== undefined) return { ...renamed, stage: PLANNING_UPGRADE };
+    if (isDisruptive(maintenance)) {
+        const refusal = renamed ?? refuseUnprovableReboot(situation);
+        return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
+    }
+    return changes.restart || rollback !== undefined || repair.lostServer !== undefined ? renamed : undefined;
+}
+
+function whyNotDrained(situation: TurnSituation): string | undefined {
+    const { cluster, nodeName, host, inputs, repair } = situation;
+    const node = nodeNamed(cluster.nodes, nodeName);
+    if (!inputs.drain.enabled) return "`drain.enabled` is false";
+    if (node === undefined || host.status.state !== "answers" || !(needsNoRepair(repair) || hasWorkingKubelet(node)))
+        return "its kubelet is down";
+    return canMovePods(situation) ? undefined : "no other Node can take its pods";
+}
+
+/** Without another Node for the pods, a drain only causes an outage. Nodes that are temporarily unavailable still count. */
+function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
+    const own = nodeNamed(nodes, nodeName);
+    if (own === undefined) return false;
+    const isTolerated = ({ key, effect }: NodeTaint): boolean =>
+        effect === "PreferNoSchedule" ||
+        key.startsWith("node.kubernetes.io/") ||
+        own.taints.some((taint) => taint.key === key);
+    const takesPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
+        (!unschedulable || CORDON_ANNOTATION in annotations) &&
+        taints.every((taint) => isTolerated(taint) || identityOf(taint) === annotations[EVICT_TAINT_ANNOTATION]);
+    return nodes.some((node) => node !== own && takesPods(node));
+}
+
+function rebootWarnings(situation: TurnSituation): string[] {
+    const { inputs, host, cluster, nodeName, peerAddress, api } = situation;
+    const isDrained = nodeNamed(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
+    const why = inputs.role === "controller" || isDrained ? undefined : whyNotDrained(situation);
+    const undrained =
+        why === undefined
+            ? []
+            : [`the node is not drained, because ${why}; a reboot stops its pods regardless of disruption budgets`];
+    if (inputs.role === "worker") return undrained;
+    if (cluster.members.length === 1) {
+        const isKeptElsewhere = !inputs.backup.skip && inputs.backup.directory !== undefined;
+        const onlyCopy =
+            "this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot";
+        return [...undrained, ...(isKeptElsewhere ? [] : [onlyCopy])];
+    }
+    const stranded = strandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
+    return [
+        ...undrained,
+        ...(stranded.length === 0
+            ? []
+            : [`workers may become NotReady while this controller reboots: ${shortList(stranded)}`]),
+    ];
+}

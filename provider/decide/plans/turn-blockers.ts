@@ -1,0 +1,101 @@
+/** Why a node's turn must wait. These are never errors: Pulumi would not reach the repair or the delete that clears them. */
+import { memberAt, shareAddress } from "../../model/addresses";
+import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
+import { isOlder, minorsBehind } from "../../model/k0s-version";
+import { partsOf } from "../../model/owner";
+import { TURN_ANNOTATIONS, unfinishedWork } from "../../model/turn";
+import { clusterProblems, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
+import { controllerVersions } from "../state/controller-versions";
+import { awayIn, mostAway } from "../state/pool";
+import { type NodeInCluster, ownUnfinishedWork } from "../state/unfinished-turn";
+
+export interface RolloutSituation extends NodeInCluster {
+    /** The version that the node should run. Undefined if this update keeps its version. */
+    readonly target: string | undefined;
+    readonly inputs: NodeInputs;
+    /** Nodes whose turns began in this run and are still running. */
+    readonly inProgress: readonly string[];
+    /** The node whose failure has stopped this run's rollout. */
+    readonly stoppedAt: string | undefined;
+    /** Nodes that this run removes. They hold up no turn, unless a rule needs them gone. */
+    readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
+}
+
+/** A failure stops the rollout, also in later runs. A node whose own turn is unfinished goes first. */
+export function failureBlockers(situation: RolloutSituation): Problem[] {
+    const { nodeName, stoppedAt = nodeName } = situation;
+    if (stoppedAt !== nodeName) return [{ what: describeStop(stoppedAt), transient: false }];
+    return ownUnfinishedWork(situation).length > 0
+        ? []
+        : unfinishedTurns(situation).map((what) => ({ what, transient: false }));
+}
+
+export function describeStop(nodeName: string): string {
+    return `the rollout stopped at ${nodeName}`;
+}
+
+/** An upgrade or a maintenance also needs a healthy cluster with room for the node's pods. */
+export function healthBlockers(situation: RolloutSituation): Problem[] {
+    const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
+    const isWorker = inputs.role === "worker";
+    const own = isWorker ? undefined : memberAt(cluster.members, peerAddress);
+    const hasBegun = ownUnfinishedWork(situation).length > 0;
+    const ignoresWorkers = !isWorker || inputs.pool !== undefined || hasBegun;
+    const exempt = {
+        nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
+        memberIds: own === undefined ? departing.memberIds : [own.id],
+        ...(ignoresWorkers && { notReadyWorkers: Infinity }),
+    };
+    const waits = [...(isWorker ? olderControllers(situation) : []), ...exhaustedPool(situation)];
+    return [
+        ...waits.map((what) => ({ what, transient: false })),
+        ...clusterProblems(cluster, withNodeTolerance(exempt, inputs)),
+    ];
+}
+
+/** A departing controller counts only if it is a minor version behind: Kubernetes allows any skew between patch releases. */
+function olderControllers({ cluster, target, departing }: RolloutSituation): string[] {
+    if (target === undefined) return [];
+    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
+    const oldest =
+        controllerVersions(cluster).find((version) => minorsBehind(version, target) > 0) ??
+        controllerVersions({ ...cluster, members: staying }).find((version) => isOlder(version, target));
+    return oldest === undefined ? [] : [`controllers are upgraded first, and one still runs ${oldest}`];
+}
+
+/** Controllers never wait for workers. */
+function unfinishedTurns({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
+    const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
+    const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] =>
+        (exempt.includes(object.name) ? [] : unfinishedWork(object))
+            .filter(
+                (work) =>
+                    work !== "restart" || object.annotations[TURN_ANNOTATIONS.restart] === partsOf(inputs.owner).stack,
+            )
+            .map((work) => `the ${work} of ${kind} ${object.name} has not completed`);
+    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
+    const nodes = cluster.nodes.filter(({ addresses }) => inputs.role === "worker" || shareAddress(addresses, peers));
+    const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
+    const controllers = cluster.etcdMembers.filter(({ memberId }) => staying.some(({ id }) => id === memberId));
+    return [
+        ...nodes.flatMap((node) => describe("Node", node)),
+        ...controllers.flatMap((member) => describe("controller", member)),
+    ];
+}
+
+function exhaustedPool({
+    inputs: { pool },
+    cluster: { nodes },
+    nodeName,
+    inProgress,
+    departing,
+}: RolloutSituation): string[] {
+    if (pool === undefined) return [];
+    const unavailable = awayIn(pool.name, nodes).filter(
+        (name) => ![...inProgress, ...departing.nodeNames].includes(name),
+    );
+    return unavailable.length < mostAway(pool, nodeName, nodes)
+        ? []
+        : [`maxUnavailable is used up by ${unavailable.join(", ")}`];
+}

@@ -1,0 +1,56 @@
+/** The rule "what worked before must work afterwards" (safety.md 36). */
+import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { allPassed, CHECK, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
+import { describeNotReady } from "./readiness";
+
+/** The checks that passed `before` and do not pass `after`. A check that no longer applies is not among them. */
+export function regressions(before: NodeHealth, after: NodeHealth): NodeHealth {
+    return filterHealth(notPassed(after), (check) => before[check]?.status === "ok");
+}
+
+export function notPassed(health: NodeHealth): NodeHealth {
+    return filterHealth(health, (_, { status }) => status !== "ok");
+}
+
+export function failingIn(health: NodeHealth): NodeHealth {
+    return filterHealth(health, (_, { status }) => status === "failing");
+}
+
+export function reasonsIn(health: NodeHealth): string[] {
+    return [...new Set(Object.values(health).flatMap(({ what }) => what ?? []))];
+}
+
+/**
+ * What a node must pass: its baseline, and `minimum` as far as the baseline has no result. A new node has no baseline. If the CNI or
+ * kube-proxy was failing before, a new pod need not start.
+ */
+export function expectedHealth(minimum: readonly string[], baseline: NodeHealth = {}): NodeHealth {
+    const hasNetwork = minimum.length > 0 && minimum.every((check) => baseline[check]?.status !== "failing");
+    return { ...allPassed([...minimum, ...(hasNetwork ? [CHECK.address, CHECK.local] : [])]), ...baseline };
+}
+
+/** The checks that the Node object decides. */
+export function nodeConditions(node: NodeObject): NodeHealth {
+    const taints = node.taints.filter(isConditionTaint).map(({ key }) => key);
+    return {
+        [CHECK.ready]: passedIf(node.ready, describeNotReady(node)),
+        [CHECK.schedulable]: passedIf(taints.length === 0, `Node ${node.name} has the taint ${taints.join(", ")}`),
+    };
+}
+
+/** A taint that reports a condition, such as disk pressure or a Node that no cloud controller has initialized. A cordon is none. */
+export function isConditionTaint({ key, effect }: NodeTaint): boolean {
+    const isReserved = /^node\.(cloudprovider\.)?kubernetes\.io\//.test(key);
+    return isReserved && key !== "node.kubernetes.io/unschedulable" && effect !== "PreferNoSchedule";
+}
+
+/**
+ * Why a new node's pods appear to be cut off from all other nodes, or undefined. Inbound traffic decides if it could be tried, because
+ * only that carries the node's own pod addresses.
+ */
+export function describeIsolation(health: NodeHealth): string | undefined {
+    const inbound = health[CHECK.inbound];
+    const outbound = Object.values(filterHealth(health, (check) => check.startsWith(OUTBOUND_CHECK)));
+    const outcomes = inbound === undefined || inbound.status === "pending" ? outbound : [inbound];
+    return outcomes.every(({ status }) => status === "failing") ? outcomes[0]?.what : undefined;
+}

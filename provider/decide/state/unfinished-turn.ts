@@ -1,0 +1,41 @@
+/** Reads what a failed or interrupted turn has left in the host's marker and in the cluster. */
+import { memberAt } from "../../model/addresses";
+import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
+import { nodeNamed } from "../../model/named";
+import { unfinishedWork, type Work } from "../../model/turn";
+import { markerOf } from "./identity";
+
+export interface NodeInCluster {
+    readonly host: HostFacts;
+    readonly cluster: ClusterFacts;
+    readonly nodeName: string;
+    readonly peerAddress: string;
+}
+
+/** The object that carries a node's annotations: its Node, or the EtcdMember of a controller without one. */
+export function annotatedObject({
+    cluster,
+    nodeName,
+    peerAddress,
+}: NodeInCluster): NodeObject | EtcdMemberObject | undefined {
+    const member = memberAt(cluster.members, peerAddress);
+    return (
+        nodeNamed(cluster.nodes, nodeName) ??
+        (member && cluster.etcdMembers.find(({ memberId }) => memberId === member.id))
+    );
+}
+
+/** Either record counts: a restored backup brings an annotation back, and a Node that registers again has lost its own. */
+export function ownUnfinishedWork(node: NodeInCluster): Work[] {
+    const { operation, maintenance } = markerOf(node.host) ?? {};
+    const work = new Set(unfinishedWork(annotatedObject(node)));
+    if (operation?.kind === "upgrade") work.add("upgrade");
+    if (maintenance?.current !== undefined) work.add("maintenance");
+    return [...work];
+}
+
+/** True if an earlier run changed the node, and no proof has passed since. */
+export function awaitsProof(node: NodeInCluster): boolean {
+    return markerOf(node.host)?.baseline !== undefined || ownUnfinishedWork(node).length > 0;
+}

@@ -1,0 +1,71 @@
+/** What works on a node, as named checks (safety.md 36). The names are stored in host markers and annotations. */
+import { shellWord } from "../basics/shell";
+import { bagOf, isBag } from "./bag";
+import type { NodeObject } from "./cluster";
+
+export const CHECK = {
+    ready: "ready",
+    /** Neither Kubernetes nor a cloud provider keeps new pods off the Node. */
+    schedulable: "schedulable",
+    /** The kubelet admits the probe pod. */
+    admission: "admission",
+    /** The probe pod gets an address. */
+    address: "address",
+    /** The host reaches the probe pod, as the kubelet's readiness probes must. */
+    local: "local-traffic",
+    /** Another node reaches the probe pod. */
+    inbound: "inbound-traffic",
+    /** A controller reaches the kubelet's port. */
+    kubelet: "kubelet",
+} as const;
+
+/** Followed by the name of a DaemonSet or of the balancer: its pod on the Node is Ready. */
+export const POD_CHECK = "pod:";
+/** Followed by `address@node`: the host reaches that address in another Node's pod network. */
+export const OUTBOUND_CHECK = "outbound-traffic:";
+
+export interface CheckOutcome {
+    /** `pending`: the check cannot run yet. For example, a DaemonSet's pod waits for the drain's taint to be lifted. */
+    readonly status: "ok" | "failing" | "pending";
+    /** Why the status is not `ok`. Not redacted, and never stored. */
+    readonly what?: string;
+}
+
+/** By the name of the check. A check that does not apply is absent, such as that of a deleted DaemonSet. */
+export type NodeHealth = Readonly<Record<string, CheckOutcome>>;
+
+export const PASSED: CheckOutcome = { status: "ok" };
+
+export function passedIf(hasPassed: boolean, otherwise: string): CheckOutcome {
+    return hasPassed ? PASSED : { status: "failing", what: otherwise };
+}
+
+export function allPassed(checks: readonly string[]): NodeHealth {
+    return Object.fromEntries(checks.map((check) => [check, PASSED]));
+}
+
+export function filterHealth(health: NodeHealth, keeps: (check: string, outcome: CheckOutcome) => boolean): NodeHealth {
+    return Object.fromEntries(Object.entries(health).filter(([check, outcome]) => keeps(check, outcome)));
+}
+
+export function withoutReasons(health: NodeHealth): NodeHealth {
+    return Object.fromEntries(Object.entries(health).map(([check, { status }]) => [check, { status }]));
+}
+
+export function isNodeHealth(value: unknown): value is NodeHealth {
+    return isBag(value) && Object.values(value).every((outcome) => typeof bagOf(outcome)["status"] === "string");
+}
+
+/** On a Node: the checks that had not passed when its join ended, separated by commas. */
+export const UNPROVEN_ANNOTATION = "pulumi-mke/unproven";
+
+/** An environment variable with the hosts or Node names whose failed checks only cause a warning. */
+export const ACCEPT_DEGRADED = "PULUMI_MKE_ACCEPT_DEGRADED";
+
+export function overrideAdvice(nodeName: string): string {
+    return `To accept the node as it is, run \`${ACCEPT_DEGRADED}=${shellWord(nodeName)} pulumi up\`.`;
+}
+
+export function unprovenChecks({ annotations }: Pick<NodeObject, "annotations">): string[] {
+    return annotations[UNPROVEN_ANNOTATION]?.split(",") ?? [];
+}

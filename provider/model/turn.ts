@@ -1,0 +1,26 @@
+/** A turn is one node's part in a rollout: all of its changes, and the proof that it still works (safety.md 36). */
+import type { NodeObject } from "./cluster";
+import { MAINTENANCE_ANNOTATION } from "./maintenance";
+import { UPGRADING_ANNOTATION } from "./upgrade";
+
+/** `restart`: k0s may stop, while the pods keep running. `reboot`: the pods may stop too. */
+export type Disruption = "none" | "restart" | "reboot";
+
+/** On a Node, or the EtcdMember of a controller without one, until the turn has completed. They hold the other nodes back. */
+export const TURN_ANNOTATIONS = {
+    upgrade: UPGRADING_ANNOTATION,
+    maintenance: MAINTENANCE_ANNOTATION,
+    /** Its value is the stack, because a restart holds back only the nodes of the same program. */
+    restart: "pulumi-mke/restarting",
+} as const;
+
+export type Work = keyof typeof TURN_ANNOTATIONS;
+
+export const INTERRUPTED_SETTINGS = "an earlier change of its k0s settings was interrupted";
+export const UNPROVEN_CHANGE = "the node has not passed its health checks since its last change";
+
+export function unfinishedWork(object: Pick<NodeObject, "annotations"> | undefined): Work[] {
+    return (Object.keys(TURN_ANNOTATIONS) as Work[]).filter(
+        (work) => object?.annotations[TURN_ANNOTATIONS[work]] !== undefined,
+    );
+}

@@ -1,0 +1,163 @@
+import { documentPath } from "../../basics/documents";
+import { describeStop } from "../../decide/plans/turn-blockers";
+import { withLogins } from "../../inputs/controllers";
+import { bundlesOf, isBundle } from "../../model/image-bundles";
+import { type GivenInputs, kindOf } from "../../model/inputs";
+import { isOlder } from "../../model/k0s-version";
+import { INTERRUPTED_MAINTENANCE, requestsMaintenance } from "../../model/maintenance";
+import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE, type Work } from "../../model/turn";
+import { INTERRUPTED_UPGRADE, isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
+import type { Participant, Rollout, TurnQueue } from "../../run/rollout";
+import { DEFERRED_UPDATE, withoutUnapplied } from "../../state/deferred-update";
+import { isStoredOnly } from "../../state/diff";
+import { FAILED_UPDATE } from "../../state/failed-update";
+import { inputsOf, type NodeOutputs, withAddedDrift } from "../../state/outputs";
+import { needsMaintenance, withoutNewMaintenance, withPendingMaintenance } from "../../state/pending-maintenance";
+import { withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
+import { newNode } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
+import { prepare } from "../upgrade/prepare";
+import { storeInputs, type Updated, updateOnHost, type UpdateRequest } from "./on-host";
+import { editOf } from "./repair";
+import type { BlockedTurn } from "./turn";
+
+export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: GivenInputs): boolean {
+    const target = upgradeTarget(given);
+    if (target === undefined || status === "joining") return false;
+    return k0sVersion === undefined || isOlder(k0sVersion, target) || drift.includes(INTERRUPTED_UPGRADE);
+}
+
+/** Drift with which a node goes before the others. */
+const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNPROVEN_CHANGE];
+const ONLY_REPAIR: readonly Work[] = ["upgrade", "maintenance"];
+
+/** A node's place in its cluster's rollout. */
+interface Place {
+    readonly rollout: Rollout;
+    readonly self: Participant;
+}
+
+/** Updates a node. If that interrupts a healthy node, it takes its turn, or is deferred with none of its changes (safety.md 36). */
+export function updateInRollout(request: UpdateRequest): Promise<Updated> {
+    const { run, olds, given } = request;
+    const rollout = run.rolloutOf(olds.clusterId);
+    const hasFailed = olds.drift.some((line) => FAILURES.includes(line));
+    const self = { nodeName: olds.nodeName, kind: kindOf(given.role), log: logOf(withLogins(given)), hasFailed };
+    const place = { rollout, self };
+    // An interrupted join is ordered with the other joins instead.
+    if (olds.status === "joining") return converge(place, request, ONLY_REPAIR);
+    const isScheduled = needsUpgrade(olds, given) || needsMaintenance(olds, given);
+    return rollout.participate(self, () =>
+        isScheduled
+            ? stoppingOnFailure(place, withScheduledWork(place, request))
+            : converge(place, request, ["upgrade"]),
+    );
+}
+
+/** An update without an upgrade or a new maintenance. A deferral succeeds, because Pulumi starts nothing after a failure. */
+async function converge(place: Place, request: UpdateRequest, postponed: readonly Work[]): Promise<Updated> {
+    const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
+        updateOnHost(request, { postponed, hasTurn });
+    const result = await inTurn(place, await attempt(false), () => attempt(true));
+    if ("outs" in result) return result;
+    place.self.log.line(`warning: update deferred: ${result.what}; run \`pulumi up\` again afterwards`, "quiet");
+    const { outs } = storeInputs({ ...request, given: withoutUnapplied(request.given, request.olds) });
+    return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
+}
+
+/** Repairs the node if necessary, prepares it, and then takes its turn. */
+async function withScheduledWork(place: Place, request: UpdateRequest): Promise<Updated> {
+    const { rollout, self } = place;
+    const { run, olds, given } = request;
+    const [upgrades, maintains] = [needsUpgrade(olds, given), needsMaintenance(olds, given)];
+    const pending = ({ outs, made }: Updated): Updated => ({
+        made,
+        outs: maintains ? withPendingMaintenance(outs, olds) : outs,
+    });
+    let current: Updated = { outs: withoutPendingUpgrade(olds) };
+    const prepareNode = (): ReturnType<typeof prepare> => prepare(newNode(run, withLogins(given), current.outs));
+
+    const queue = await rollout.prepare(self, async () => {
+        const first = await prepareNode();
+        if ("group" in first) return first;
+        current = await converge(
+            place,
+            { ...request, olds: current.outs, given: inputsFor(first.version, current.outs, given) },
+            ONLY_REPAIR,
+        );
+        const isRepaired = current.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
+        return isRepaired && (maintains || needsUpgrade(current.outs, given)) ? prepareNode() : first;
+    });
+    const { outs, made } = current;
+    if (!("group" in queue))
+        return outs.status !== "ready" || requestsMaintenance(outs, given) ? pending(current) : current;
+
+    const drift = upgrades ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
+    const result = await inTurn(place, queue, () =>
+        stoppingOnFailure(place, updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift)),
+    );
+    if ("outs" in result) return { ...result, made };
+    self.log.line(`warning: ${upgrades ? "upgrade" : "maintenance"} deferred: ${result.what}`, "quiet");
+    const rest = { ...request, olds: outs, given: heldBack(given, outs, upgrades) };
+    const hasWork = outs.status !== "ready" || !isStoredOnly(editOf(outs, withLogins(rest.given)).changed);
+    return pending(hasWork ? await converge(place, rest, ONLY_REPAIR) : { ...storeInputs(rest), made });
+}
+
+/** Even a refusal stops an upgrade or a maintenance, so that the cluster is not left half changed. */
+function stoppingOnFailure<T>({ rollout, self }: Place, running: Promise<T>): Promise<T> {
+    return running.catch((error: unknown) => {
+        rollout.stopAt(self.nodeName);
+        throw error;
+    });
+}
+
+type Deferred = Pick<BlockedTurn, "what">;
+
+/** If `first` is a queue, makes the attempt in the node's turn. A blocked node tries again whenever another node of this run has completed. */
+async function inTurn(
+    { rollout, self }: Place,
+    first: Updated | Deferred | TurnQueue,
+    attempt: () => Promise<Updated | Deferred | TurnQueue>,
+): Promise<Updated | Deferred> {
+    const unlessStopped: typeof attempt = async () => {
+        const { failedAt = self.nodeName } = rollout;
+        return failedAt === self.nodeName ? attempt() : { what: describeStop(failedAt) };
+    };
+    let result = first;
+    while ("group" in result) {
+        const since = rollout.completed;
+        const next = await rollout.turn(self, result, unlessStopped);
+        if (!("what" in next) || !(await rollout.awaitProgress(self, since))) result = next;
+    }
+    if ("outs" in result) rollout.noteProgress();
+    return result;
+}
+
+/** The inputs of a deferred node. It keeps the image bundles of its upgrade, because k0s's new system pods do not wait for its turn. */
+function heldBack(given: GivenInputs, outs: NodeOutputs, upgrades: boolean): GivenInputs {
+    const kept = withoutUnapplied(given, outs);
+    const others = Object.entries(kept.files).filter(([path]) => !isBundle(path, given));
+    return upgrades ? { ...kept, files: { ...Object.fromEntries(others), ...bundlesOf(given) } } : kept;
+}
+
+/** The inputs for a repair before the turn. The node stays on `version`, and drop-ins for containerd 2 would break containerd 1. */
+function inputsFor(version: string | undefined, outs: NodeOutputs, requested: GivenInputs): GivenInputs {
+    const given = withoutNewMaintenance(requested, outs);
+    if (upgradeTarget(given) === undefined) return given;
+    if (!movesToContainerd2(version ?? outs.k0sVersion ?? "", given.k0s.version ?? "")) return given;
+    const others = Object.entries(given.files).filter(([path]) => !isContainerdDropIn(path));
+    const dropIns = Object.entries(inputsOf(outs).files).filter(([path]) => isContainerdDropIn(path));
+    return { ...given, files: Object.fromEntries([...others, ...dropIns]) };
+}
+
+/** Warns if the node does not run its target version after an operation. */
+export function reportVersion(outs: NodeOutputs): NodeOutputs {
+    const { k0sVersion } = outs;
+    const target = upgradeTarget(outs);
+    if (target === undefined || k0sVersion === undefined || k0sVersion === target) return outs;
+    const next = isOlder(k0sVersion, target)
+        ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
+        : "it is not downgraded";
+    logOf(inputsOf(outs)).line(`warning: the node runs k0s ${k0sVersion}, not ${target}; ${next}`, "quiet");
+    return withPendingUpgrade(outs);
+}

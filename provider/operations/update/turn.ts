@@ -1,0 +1,104 @@
+/** How the plan of an update takes part in the rollout. */
+import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import { type Refusal, refuse } from "../../decide/plans/refusal";
+import { describeStop } from "../../decide/plans/turn-blockers";
+import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
+import { adviceAmong, WOBBLE_MS } from "../../decide/state/cluster-health";
+import { mostAway } from "../../decide/state/pool";
+import type { Plan } from "../../decide/tasks/facts";
+import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
+import type { HostFacts } from "../../model/host";
+import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
+import type { FoundOutputs } from "../../model/outputs";
+import { updateNode } from "../../pipelines/update-node";
+import type { Rollout, TurnQueue } from "../../run/rollout";
+import type { HostOperation } from "../../stages/operation";
+import { withAddedDrift } from "../../state/outputs";
+import { finishOperation } from "../found";
+import { DEFAULT_POOL, hostOperationOf } from "../reconcile/operation";
+import { isConnectionLost } from "../reconcile/retry-policy";
+import type { Round } from "../reconcile/task";
+
+/** API servers can fail their health check briefly after another controller's restart. */
+const RECOVERY_SECONDS = 10;
+
+/** The change has to wait. This is decided again under the lock, while no other controller joins or leaves. */
+export interface BlockedTurn extends Plan {
+    readonly kind: "blocked";
+    readonly what: string;
+    /** A controller's join would lift it. */
+    readonly awaitsJoin?: true | undefined;
+}
+
+export type TurnRound = Round<NodeUpdate & { readonly host: HostFacts }>;
+
+export function blockedBy({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn | undefined {
+    if (blockers.length === 0) return undefined;
+    return {
+        kind: "blocked",
+        what: [blockers.map(({ what }) => what).join("; "), adviceAmong(blockers).join(" ")].filter(Boolean).join(". "),
+        awaitsJoin,
+        lookAgain: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
+        lookAgainFor: blockers.every(({ transient }) => transient) ? WOBBLE_MS / 1000 : RECOVERY_SECONDS,
+    };
+}
+
+/** Workers without `maxUnavailable` go one at a time, except for a change of settings (safety.md 21). */
+function isPooled(plan: NodeUpdate): boolean {
+    return hasScheduledWork(plan) || plan.changes.restart || plan.repair.isPreventive === true;
+}
+
+export function queueOf({ session: { run }, facts: { inputs, nodeName, cluster }, plan }: TurnRound): TurnQueue {
+    const { resumes } = plan;
+    if (inputs.role !== "worker") return { group: "controllers", limit: 1, resumes };
+    const { pool = isPooled(plan) ? DEFAULT_POOL : undefined } = inputs;
+    if (pool !== undefined)
+        return { group: `pool ${pool.name}`, limit: mostAway(pool, nodeName, cluster.nodes), resumes };
+    // Each component has its own settings. Separate worker resources form one group.
+    return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", resumes };
+}
+
+/** A turn never continues after a failed drain. */
+export function turnOperationOf(round: TurnRound): HostOperation {
+    const { facts, plan } = round;
+    const inputs = hasScheduledWork(plan) ? facts.requested : facts.inputs;
+    return hostOperationOf(
+        { ...round, isPooled: isPooled(plan), departing: departingNodes(facts).nodeNames },
+        { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } } },
+    );
+}
+
+/** Runs under the node's lock, so that the next node sees a failure before it starts. A refusal stops no other node, whose update may be the fix. */
+export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
+    const {
+        session: { node, run },
+        facts,
+        plan,
+    } = round;
+    const rollout = run.rolloutOf(facts.cluster.helper.clusterId);
+    const operation = turnOperationOf(round);
+    const { progress, nodeName } = operation;
+    // The helper's own k0s may restart meanwhile.
+    Object.assign(progress, { begun: true, isResumable: true });
+    // Another node may fail while this one waits for a slot of its pool.
+    node.recheck = () => (plan.isVoluntary ? refuseAfterStop(rollout, nodeName) : undefined);
+    try {
+        await updateNode(operation, plan);
+    } catch (error) {
+        if (plan.disruption !== "none" && progress.hostChanged && !isConnectionLost(error)) rollout.stopAt(nodeName);
+        throw error;
+    }
+    if (progress.isProven === true && plan.isVoluntary) rollout.noteProven(queueOf(round));
+    // Another round would find the upgrade or the maintenance done, and defer the node.
+    progress.isResumable = !hasScheduledWork(plan);
+    const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };
+    const abandoned = abandonedUpgrade(facts.cluster, facts.requested, { ...operation, version: found.k0sVersion });
+    if (abandoned !== undefined) operation.log.line(`warning: ${abandoned}`, "quiet");
+    return [abandoned ?? [], plan.staysOpen ? INTERRUPTED_MAINTENANCE : []].flat().reduce(withAddedDrift, found);
+}
+
+function refuseAfterStop({ failedAt }: Rollout, nodeName: string): Refusal | undefined {
+    if (failedAt === undefined || failedAt === nodeName) return undefined;
+    const advice = `Fix the error of ${failedAt} or revert the change, then run \`pulumi up\` again.`;
+    return { ...refuse(describeStop(failedAt), []), stage: "waiting for its turn", advice };
+}

@@ -1,0 +1,61 @@
+/** Prepares a node for its upgrade or maintenance, before any node's turn and without a lock. */
+import { PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
+import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
+import { decideUpdate } from "../../decide/tasks/update";
+import { NO_LOCK } from "../../lock/no-lock";
+import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../../pipelines/prepare-upgrade";
+import type { TurnQueue } from "../../run/rollout";
+import { publishIds } from "../../stages/maintenance/progress";
+import type { HostOperation } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
+import { gatherFacts } from "../reconcile/facts";
+import { repeat } from "../reconcile/loop";
+import { controllersOf } from "../reconcile/operation";
+import type { End } from "../reconcile/retry-policy";
+import type { Session, StoredNode } from "../reconcile/session";
+import { ifStillUnreachable } from "../update/on-host";
+import { editOf } from "../update/repair";
+import { queueOf, turnOperationOf } from "../update/turn";
+import { dependentsToUpgrade } from "./start-upgrade";
+
+/** The node is up to date, or needs an ordinary update first. */
+interface NotDue {
+    readonly version: string | undefined;
+}
+
+/** Checks the node and stages the binary. The first controller does so for the nodes that wait for it, too. */
+export function prepare(node: StoredNode): Promise<TurnQueue | NotDue> {
+    // If the cluster is down, the ordinary update decides whether to fail or to store the inputs.
+    const notDue = (): NotDue => ({ version: undefined });
+    return repeat(node, "change", (session) => checkAndStage(session, node.state), notDue).catch(
+        ifStillUnreachable(node.state, notDue),
+    );
+}
+
+/** Does not wait for transient states, because whichever operation follows does. */
+async function checkAndStage(session: Session, olds: NodeOutputs): Promise<End<TurnQueue | NotDue>> {
+    const facts = await gatherFacts(session, "upgrade");
+    const plan = decideUpdate(facts, editOf(olds, facts.inputs));
+    if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
+        return { refused: plan };
+    if (plan.kind !== "repair" || !hasScheduledWork(plan)) return { done: { version: facts.host?.binary?.version } };
+    const round = { session, facts, plan, held: NO_LOCK };
+    const operation = turnOperationOf(round);
+    await prepareUpgrade(
+        operation,
+        plan,
+        plan.upgrade?.isFirst ? await otherHosts(session, operation) : NO_OTHER_HOSTS,
+    );
+    if (plan.maintenance?.from === "commands") await publishIds(operation, plan.maintenance);
+    return { done: queueOf(round) };
+}
+
+async function otherHosts(session: Session, operation: HostOperation): Promise<OtherHosts> {
+    const dependents = await dependentsToUpgrade(session, operation.clusterFacts);
+    const covered = new Set(dependents.map(({ machine }) => machine.inputs.host));
+    return {
+        dependents,
+        controllers: controllersOf(operation, session.run).filter(({ address }) => !covered.has(address)),
+    };
+}

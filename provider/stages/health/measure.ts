@@ -1,0 +1,45 @@
+/** Measures a node's health without requiring anything of it. */
+import { type Look, waitFor } from "../../basics/deadline";
+import type { ClusterConnection } from "../../cluster/controller";
+import { nodeConditions } from "../../decide/state/health";
+import { podHealth, type SystemFacts } from "../../decide/state/system-pods";
+import type { NodeObject } from "../../model/cluster";
+import { CHECK, type NodeHealth, PASSED } from "../../model/health";
+import type { PodWait } from "../node/node-host";
+import { withProbePod } from "./probe-pod";
+import { checkTraffic, type Observed } from "./traffic";
+
+/** Milliseconds. The kubelet retries a sandbox after 10 to 15 s. */
+const POD_START_TIMEOUT = 20_000;
+
+export async function readSystemFacts({ kube }: ClusterConnection, known: NodeObject): Promise<SystemFacts> {
+    const [node = known, pods, daemonSets] = await Promise.all([
+        kube.node(known.name),
+        kube.system.podsOn(known.name),
+        kube.system.daemonSets(),
+    ]);
+    return { node, pods, daemonSets, announced: [], now: kube.now() };
+}
+
+/** The checks that the API's objects decide. */
+export function reportedHealth(facts: SystemFacts): NodeHealth {
+    return { ...nodeConditions(facts.node), ...podHealth(facts) };
+}
+
+/** The checks that need a probe pod or a connection. */
+export function measureNetwork(
+    observed: Observed,
+    node: NodeObject,
+    { stage, deadline }: PodWait,
+): Promise<NodeHealth> {
+    return withProbePod(observed.cluster, node, async (probe) => {
+        const patience = deadline.within(POD_START_TIMEOUT);
+        const look = async (): Promise<Look<NodeHealth>> => {
+            const health = await probe.poll();
+            const { status, what = "" } = health[CHECK.address] ?? PASSED;
+            if (status === "failing" && !patience.expired) return { seen: what };
+            return { done: { ...health, ...(await checkTraffic(observed, probe.address)) } };
+        };
+        return waitFor({ stage, host: node.name, deadline, look });
+    });
+}

@@ -1,0 +1,117 @@
+/** Tests traffic between nodes with SSH forwards. A refused connection proves a round trip, so no pod has to listen. */
+import type { HostView } from "../../adapters/host";
+import { PORTS } from "../../adapters/k0s/paths";
+import { Deadline } from "../../basics/deadline";
+import { optional } from "../../basics/optional";
+import { assignedCidrs } from "../../decide/host/pod-network";
+import { withPort } from "../../model/addresses";
+import type { NodeObject } from "../../model/cluster";
+import { CHECK, type CheckOutcome, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
+import { nodeNamed } from "../../model/named";
+import { gatewayOf } from "../../model/pod-network";
+import { PROBE } from "../../model/system-pods";
+import { unfinishedWork } from "../../model/turn";
+import { PROBE_TIMEOUT } from "../checks/check-reachability";
+import type { Operation } from "../operation";
+
+/** The discard port, so that no application sees a connection. */
+const PORT = 9;
+/** Outbound traffic is tested towards this many Nodes, because a BGP mesh brings each peer's route up separately. */
+const MAX_PEERS = 20;
+const MAX_WITNESSES = 3;
+
+/** A node whose health is measured. Without `target`, the checks that start on its host are left out. */
+export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
+    readonly target?: HostView | undefined;
+}
+
+/** `pod`: the probe pod's address, if it has one. With a `baseline`, only the destinations that it reached are tried. */
+export async function checkTraffic(
+    observed: Observed,
+    pod: string | undefined,
+    baseline?: NodeHealth,
+): Promise<NodeHealth> {
+    const { cluster, nodeName, target } = observed;
+    const nodes = await cluster.kube.nodes();
+    const peers = nodes.filter((node) => node.name !== nodeName && node.ready && unfinishedWork(node).length === 0);
+    const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = nodeNamed(nodes, nodeName) ?? {};
+    const outbound = target === undefined ? [] : await destinations(observed, peers, baseline);
+    const checks: Record<string, Promise<CheckOutcome | undefined>> = {
+        ...(address !== undefined && {
+            [CHECK.kubelet]: dial(cluster.helper, address, `the kubelet of ${nodeName}`, kubeletPort),
+        }),
+        ...(pod !== undefined && { [CHECK.inbound]: checkInbound(observed, peers, pod) }),
+    };
+    if (target !== undefined) {
+        if (pod !== undefined) checks[CHECK.local] = dial(target, pod, "a pod on its own Node");
+        for (const to of outbound)
+            checks[to.check] = dial(target, to.address, `the pod network of Node ${to.nodeName}`);
+    }
+    const outcomes = await Promise.all(
+        Object.entries(checks).map(async ([check, running]) => [check, await running] as const),
+    );
+    return Object.fromEntries(outcomes.flatMap(([check, outcome]) => (outcome ? [[check, outcome] as const] : [])));
+}
+
+/** One witness that reaches the pod suffices: a witness that fails may itself be the broken node. */
+async function checkInbound(
+    { cluster, nodeName, hostOf }: Observed,
+    peers: readonly NodeObject[],
+    pod: string,
+): Promise<CheckOutcome | undefined> {
+    const helper = nodeNamed(peers, cluster.helperFacts.nodeName);
+    const outcomes: CheckOutcome[] = [];
+    for (const peer of new Set([helper ?? [], peers].flat())) {
+        const witness = peer === helper ? cluster.helper : hostOf?.(peer);
+        if (witness === undefined) continue;
+        const outcome = await dial(witness, pod, `a pod on Node ${nodeName}`);
+        if (outcome.status === "ok") return outcome;
+        if (outcomes.push(outcome) === MAX_WITNESSES) break;
+    }
+    return outcomes.find(({ status }) => status === "failing") ?? outcomes[0];
+}
+
+interface Destination {
+    readonly check: string;
+    readonly nodeName: string;
+    readonly address: string;
+}
+
+/** One address on each peer: kube-router's bridge, which outlasts a drain, or else a system pod. */
+async function destinations(
+    { cluster: { kube }, nodeName }: Observed,
+    peers: readonly NodeObject[],
+    baseline: NodeHealth | undefined,
+): Promise<Destination[]> {
+    const reached = Object.keys(filterHealth(baseline ?? {}, (_, { status }) => status === "ok"));
+    const chosen =
+        baseline === undefined
+            ? peers.slice(0, MAX_PEERS)
+            : peers.filter(({ name }) => reached.some((check) => check.endsWith(`@${name}`)));
+    if (chosen.length === 0) return [];
+    const hasBridges = (await kube.system.podsOn(nodeName)).some(({ component }) => component === "kube-router");
+    const found = chosen.map(async (peer) => {
+        const pods = (await kube.system.podsOn(peer.name)).filter(
+            ({ ready, deleting, component }) => ready && !deleting && component !== PROBE,
+        );
+        const addresses = [
+            ...(hasBridges ? assignedCidrs(peer).map(gatewayOf) : []),
+            ...pods.flatMap(({ address }) => address ?? []),
+        ];
+        return addresses
+            .map((address) => ({ check: `${OUTBOUND_CHECK}${address}@${peer.name}`, nodeName: peer.name, address }))
+            .find(({ check }) => baseline === undefined || reached.includes(check));
+    });
+    return (await Promise.all(found)).filter((destination) => destination !== undefined);
+}
+
+/** With `port`, something must listen there. The check is pending if the login fails or sshd forbids the forward. */
+async function dial(from: HostView, address: string, name: string, port?: number): Promise<CheckOutcome> {
+    const result = await optional(from.reach(address, port ?? PORT, Deadline.after(PROBE_TIMEOUT)));
+    const to = `${name} (${port === undefined ? address : withPort({ host: address, port })})`;
+    if (result === undefined) return { status: "pending", what: `${from.address} opens no SSH forward to ${to}` };
+    return passedIf(
+        port === undefined ? result !== "blocked" : result === "open",
+        `${from.address} cannot reach ${to}`,
+    );
+}

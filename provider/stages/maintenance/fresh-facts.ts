@@ -1,0 +1,30 @@
+/** Commands and reboots can change anything. These stages update the facts of the turn's operation in place. */
+import type { Deadline } from "../../basics/deadline";
+import { nodeNamed } from "../../model/named";
+import { refuseRenamed } from "../node/wait-for-node";
+import type { HostOperation } from "../operation";
+import { answer, stage } from "../stage";
+import { CHECK_SECONDS } from "../timing";
+
+export const probeAgain = stage(
+    "probing the host again",
+    CHECK_SECONDS,
+    async (operation: HostOperation, deadline: Deadline) => {
+        const { target, inputs } = operation;
+        const hostFacts = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+        refuseRenamed(Object.assign(operation, { hostFacts }));
+    },
+);
+
+/** Returns true if the Node was deleted meanwhile, for example by a cloud controller. The members stay those that were planned with. */
+export const readNodesAgain = stage(
+    "reading the Nodes again",
+    CHECK_SECONDS,
+    async (operation: HostOperation) => {
+        const { cluster, clusterFacts, nodeName } = operation;
+        const nodes = await cluster.kube.nodes();
+        Object.assign(operation, { clusterFacts: { ...clusterFacts, nodes } });
+        return answer(nodeNamed(nodes, nodeName)?.uid !== nodeNamed(clusterFacts.nodes, nodeName)?.uid);
+    },
+    { retriesApi: true },
+);

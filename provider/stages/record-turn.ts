@@ -1,0 +1,52 @@
+/** The record of a turn: the baseline in the host's marker, and the annotations that hold the other nodes back (safety.md 36). */
+import type { Annotations } from "../adapters/kube";
+import type { Deadline } from "../basics/deadline";
+import { annotatedObject, ownUnfinishedWork } from "../decide/state/unfinished-turn";
+import { partsOf } from "../model/owner";
+import { TURN_ANNOTATIONS, type Work } from "../model/turn";
+import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
+import { noteProgress } from "./record-operation";
+import { stage } from "./stage";
+
+export const recordTurn = stage(
+    "recording the change",
+    ({ timeouts }) => timeouts.api,
+    async (operation: HostOperation, work: readonly Work[], deadline: Deadline) => {
+        await operation.held.prove();
+        await noteProgress(operation, deadline);
+        const { k0s, owner } = operation.inputs;
+        const values = { upgrade: k0s.version ?? "", maintenance: "true", restart: partsOf(owner).stack };
+        await annotateWork(operation, work, (one) => values[one]);
+    },
+    { retriesApi: true },
+);
+
+/** Releases the nodes that wait for this one. The next marker drops the baseline. */
+export const releaseTurn = stage(
+    "completing the change",
+    ({ timeouts }) => timeouts.api,
+    async (operation: HostOperation, work: readonly Work[]) => {
+        await operation.held.prove();
+        await annotateWork(operation, [...work, ...ownUnfinishedWork(nodeInCluster(operation))], () => null);
+        operation.progress.isProven = true;
+    },
+    { retriesApi: true },
+);
+
+async function annotateWork(
+    operation: HostOperation,
+    work: readonly Work[],
+    valueOf: (work: Work) => string | null,
+): Promise<void> {
+    if (work.length > 0)
+        await annotateProgress(operation, Object.fromEntries(work.map((one) => [TURN_ANNOTATIONS[one], valueOf(one)])));
+}
+
+/** Annotates the Node, or the EtcdMember of a controller without one. */
+export async function annotateProgress(operation: HostOperation, annotations: Annotations): Promise<void> {
+    const { cluster, nodeName } = operation;
+    const object = annotatedObject(nodeInCluster(operation));
+    if (!runsWorkloads(operation))
+        return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
+    if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);
+}
