@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
 import { counted, printable } from "../provider/basics/text";
+import { UNTESTED_ON_MKE } from "../provider/decide/plans/plan-restore";
 import { incompleteVersion } from "../provider/model/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/own-entries";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
@@ -18,6 +19,7 @@ const OPTIONS = {
     confirm: { ...TEXT, describe: "The backup's cluster ID; without it, only the plan is printed" },
     "k0s-binary": { ...TEXT, describe: "Local k0s binary to install, instead of the file's source or the release" },
     "k0s-version": { ...TEXT, describe: "The backup's k0s version, if the archive does not record it" },
+    "allow-mke": { type: "boolean", describe: "Restore a backup of an MKE cluster, which is untested on real MKE" },
 } as const;
 
 export const restore: Command = (program, terminal, does) =>
@@ -25,13 +27,13 @@ export const restore: Command = (program, terminal, does) =>
         "restore [file]",
         "Restore a backup on one controller, after etcd has lost its quorum for good",
         (options) => options.positional("file", FILE).options(FILE_OPTIONS).options(OPTIONS),
-        ({ file, from, on, gone = [], confirm, k0sBinary, k0sVersion, ...flags }) => {
+        ({ file, from, on, gone = [], confirm, k0sBinary, k0sVersion, allowMke, ...flags }) => {
             const print = (lines: readonly string[]): void =>
                 void terminal.stdout.write(`${printable(lines.join("\n"))}\n`);
             const run = async (): Promise<ExitCode> => {
                 requireValid({ from, on, confirm, "k0s-binary": k0sBinary, "k0s-version": k0sVersion });
                 const request = {
-                    ...{ from, on, gone, confirm, k0sVersion, k0sBinary: k0sBinary && resolve(k0sBinary) },
+                    ...{ from, on, gone, confirm, k0sVersion, allowMke, k0sBinary: k0sBinary && resolve(k0sBinary) },
                     nodes: await subjectsIn(file, terminal, flags),
                     passphrase: process.env[PASSPHRASE] || undefined,
                 };
@@ -90,6 +92,7 @@ function describePlan({ backup, plan }: RestorePreview, now: number): string[] {
     const bundles = backup.omittedBundles.filter((path) => !(path in files));
     const warnings = [
         ...plan.warnings,
+        backup.mke && UNTESTED_ON_MKE,
         bundles.length > 0 &&
             `the backup omits ${bundles.join(", ")}. Without a registry, the controller's pods start only once \`pulumi up\` has copied the program's \`files\``,
         externalHost !== undefined &&

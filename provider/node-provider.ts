@@ -1,5 +1,6 @@
 import { asOperation } from "./basics/engine";
 import { withLogins } from "./inputs/controllers";
+import { withMachineDefaults } from "./inputs/machine-defaults";
 import type { Origin } from "./model/host";
 import type { GivenInputs, NodeKind } from "./model/inputs";
 import { prefixedLog } from "./basics/log";
@@ -79,7 +80,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     };
     return {
         async check(olds, news) {
-            const { inputs, failures: invalid } = load.check().check(kind, news);
+            const { inputs, failures: invalid } = load.check().check(kind, withMachineDefaults(olds, news));
             run.dependents.checked(news);
             run.program.checked(kind, olds, news, inputs);
             const failures = [...invalid, ...versionFailures(olds, inputs)];

@@ -40,6 +40,15 @@ interface Declared {
 
 const components = new WeakMap<pulumi.Resource, Declared>();
 
+/** By component and by the name of the node. */
+const machines = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
+
+/** Call before creating the node. Only the provider knows whether the node is new, so it decides whether these inputs apply. */
+export function declareMachine(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
+    if (Object.keys(inputs).length === 0) return;
+    machines.set(component, (machines.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
+}
+
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
     const { kind, name, places, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
@@ -132,7 +141,10 @@ export function intentProperties(
         ...((hooks ?? maintenance) !== undefined && {
             hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])),
         }),
-        ...defined({ deleteBeforeReplace: opts.deleteBeforeReplace }),
+        ...defined({
+            deleteBeforeReplace: opts.deleteBeforeReplace,
+            machine: opts.parent && machines.get(opts.parent)?.get(name),
+        }),
     };
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };
 }

@@ -162,6 +162,16 @@ export interface HookArgs {
      * node waits for them. A failure stops the rollout, and the next `pulumi up` runs them again. Default: none.
      */
     afterUpgrade?: Input<readonly Input<string>[]>;
+    /**
+     * Commands that run after the drain and before a running k0s stops: for a restart, an upgrade, a maintenance or a removal. Use
+     * them to take the node out of a load balancer. Default: none.
+     */
+    beforeStop?: Input<readonly Input<string>[]>;
+    /**
+     * Commands that undo `beforeStop`. They run when the change has ended, also if it has failed, and after a join. They must
+     * succeed if there is nothing to undo. Default: none.
+     */
+    afterStart?: Input<readonly Input<string>[]>;
 }
 
 /** Work on the host of a drained node, such as patching and rebooting it. Only a change of `id` starts it. */

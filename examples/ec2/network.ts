@@ -7,19 +7,30 @@ const POD_CIDR = "10.244.0.0/16";
 const config = new pulumi.Config();
 export const vpcId = config.require("vpc");
 
-export const subnet = new aws.ec2.Subnet("nodes", {
-    vpcId,
-    cidrBlock: config.require("subnetCidr"),
-    availabilityZone: config.require("zone"),
+/** Suffixes of the availability zones, which are also the keys of the nodes. */
+export const zones = ["a", "b", "c"];
+
+export const subnets = Object.fromEntries(
+    zones.map((zone) => {
+        const args = {
+            vpcId,
+            cidrBlock: config.require(`subnetCidr-${zone}`),
+            availabilityZone: config.require("region") + zone,
+        };
+        return [zone, new aws.ec2.Subnet(`nodes-${zone}`, args)];
+    }),
+);
+
+// Nodes have no public address. They download k0s and images through the NAT gateway of their zone.
+const routes = zones.map((zone) => {
+    const { id: routeTableId } = new aws.ec2.RouteTable(`nodes-${zone}`, {
+        vpcId,
+        routes: [{ cidrBlock: "0.0.0.0/0", natGatewayId: config.require(`natGateway-${zone}`) }],
+    });
+    return new aws.ec2.RouteTableAssociation(`nodes-${zone}`, { subnetId: subnets[zone].id, routeTableId });
 });
 
-// Nodes have no public address. They download k0s and images through the NAT gateway.
-const routeTable = new aws.ec2.RouteTable("nodes", {
-    vpcId,
-    routes: [{ cidrBlock: "0.0.0.0/0", natGatewayId: config.require("natGateway") }],
-});
-const route = new aws.ec2.RouteTableAssociation("nodes", { subnetId: subnet.id, routeTableId: routeTable.id });
-
+/** Shared by the nodes and the load balancer. */
 export const securityGroup = new aws.ec2.SecurityGroup("nodes", { vpcId });
 const securityGroupId = securityGroup.id;
 const ingress = (name: string, args: Omit<aws.vpc.SecurityGroupIngressRuleArgs, "securityGroupId">) =>
@@ -28,7 +39,7 @@ const fromAdmin = { cidrIpv4: config.require("adminCidr"), ipProtocol: "tcp" };
 
 /** Nodes depend on these, so that they can be reached from before they join until after they have left. */
 export const connectivity = [
-    route,
+    ...routes,
     ingress("ssh", { ...fromAdmin, fromPort: 22, toPort: 22 }),
     ingress("api", { ...fromAdmin, fromPort: 6443, toPort: 6443 }),
     ingress("nodes", { referencedSecurityGroupId: securityGroupId, ipProtocol: "-1" }),

@@ -67,6 +67,9 @@ export class RefusedError extends MkeError {
     readonly retryable = false;
 }
 
+/** The host has changed since it was probed, and nothing was installed yet. The operation plans again. */
+export class HostChangedError extends RefusedError {}
+
 /** A file on the machine that runs Pulumi cannot be read or written. */
 export class LocalFileError extends MkeError {
     readonly retryable = false;

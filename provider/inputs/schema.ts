@@ -92,6 +92,8 @@ const hooks = object(
         // No fallback, so that states recorded without these inputs show no diff.
         beforeUpgrade: { shape: commands.shape },
         afterUpgrade: { shape: commands.shape },
+        beforeStop: { shape: commands.shape },
+        afterStart: { shape: commands.shape },
     },
     hookHints,
 );

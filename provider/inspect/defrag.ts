@@ -2,6 +2,8 @@
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
+import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
+import { nodeConfigInForce } from "../adapters/kube/own-server";
 import { Deadline } from "../basics/deadline";
 import { LockError, MkeError, reasonOf } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
@@ -107,12 +109,17 @@ async function connectMember(host: HostView, { helperFacts }: ClusterConnection)
     const busy = checkGuards({ host: facts });
     if (busy !== undefined) throw refusedBy(busy, host.address);
     if (facts.status.state !== "answers" || facts.status.role !== "controller") return undefined;
+    // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
+    const [dataDir = `${facts.status.dataDir}/etcd`] = etcdDirectoriesIn(await nodeConfigInForce(host, deadline), [
+        "data-dir",
+    ]);
+    const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperFacts.k0sPath }, deadline);
     const etcd = await connectEtcd(host, facts.status.dataDir, deadline);
     const { memberId, clusterId } = await etcd.status().catch((error: unknown) => {
         etcd.close();
         throw error;
     });
-    if (clusterId === helperFacts.etcdClusterId) return { id: memberId, etcd, diskFreeMiB: facts.diskFreeMiB };
+    if (clusterId === helperFacts.etcdClusterId) return { id: memberId, etcd, diskFreeMiB };
     etcd.close();
     return undefined;
 }

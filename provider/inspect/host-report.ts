@@ -77,7 +77,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
     const { facts, known } = result;
     const { host, nodeName } = facts;
     const drift = known?.repair?.drift ?? [];
-    const warnings = warningsFor(host, facts.cluster);
+    const warnings = [...warningsFor(host, facts.cluster), ...(result.warnings ?? [])];
     const foresights = foresightsOf(result);
     const next = known?.owner === undefined ? foresights.create : foresights.update;
     return {

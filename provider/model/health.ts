@@ -17,6 +17,8 @@ export const CHECK = {
     inbound: "inbound-traffic",
     /** A controller reaches the kubelet's port. */
     kubelet: "kubelet",
+    /** The external load balancer uses this controller, among others. */
+    balanced: "load-balancer",
 } as const;
 
 /** Followed by the name of a DaemonSet or of the balancer: its pod on the Node is Ready. */

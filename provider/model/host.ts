@@ -31,6 +31,8 @@ export interface HostFacts {
     readonly machineId: string;
     /** The kernel's ID of the current boot. */
     readonly bootId?: string;
+    /** cloud-init has not finished, so the host name and the mounts may still change. */
+    readonly runsCloudInit?: true;
     /** Fingerprint of the SSH key that it showed, `SHA256:…`. */
     readonly hostKey?: string;
     /** The kernel's host name, as it is (case kept). k0s lower-cases it for Node and EtcdMember names. */

@@ -158,6 +158,8 @@ export interface HookInputs {
     readonly afterRemove: readonly string[];
     readonly beforeUpgrade?: readonly string[];
     readonly afterUpgrade?: readonly string[];
+    readonly beforeStop?: readonly string[];
+    readonly afterStart?: readonly string[];
 }
 
 /** A file to write on the host, from a local `source` or from `content`. */

@@ -36,6 +36,8 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
+    /** Inputs that the `machine` callback has returned. */
+    readonly machine?: Bag;
     /** `hooks` or `maintenance` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
 }

@@ -32,7 +32,7 @@ import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
 import { dryRunFutureJoin, joinAfterRebuild, plannedJoin } from "./create/candidate";
 import { recordAdd } from "./create/join";
-import { withResolvedServers } from "./reconcile/api-servers";
+import { externalWarnings, withResolvedServers } from "./reconcile/api-servers";
 import { factsOf, gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
 import { hostOperationOf, onHost, operationOf } from "./reconcile/operation";
@@ -47,6 +47,8 @@ const RESOLVE_SECONDS = 10;
 
 export interface DryRun extends Forecast {
     readonly facts: Facts;
+    /** Findings that need more than the facts. */
+    readonly warnings?: readonly string[];
     /** The stages that one of the plans would run. */
     readonly stepsOf: (plan: AnyPlan) => readonly string[];
 }
@@ -75,7 +77,7 @@ export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefine
 }
 
 /** Replaces each plan that fails a check with that refusal. */
-async function checked({ checksOf, ...result }: OpenDryRun): Promise<DryRun> {
+async function checked({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
     const check = async <P extends ChangePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
         const { failed, unchecked } = await checksOf(plan);
@@ -86,6 +88,7 @@ async function checked({ checksOf, ...result }: OpenDryRun): Promise<DryRun> {
     const { create, known } = result;
     return {
         ...result,
+        warnings: await externalWarnings(session, result.facts),
         create: await check(create),
         known: known && { ...known, update: await check<ChangePlan>(known.update) },
     };

@@ -3,6 +3,7 @@ import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { isGone } from "../decide/state/gone";
 import { hasUnrecordedMember, leftBehindWarnings } from "../decide/state/left-behind";
+import type { Facts } from "../decide/tasks/facts";
 import { decideDrift, refreshed, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import { recordsLeft } from "../lock/peek";
 import type { ClusterFacts } from "../model/cluster";
@@ -10,6 +11,7 @@ import type { Run } from "../run/run";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { withDeferrals } from "../state/deferred-update";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
+import { externalWarnings } from "./reconcile/api-servers";
 import { gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
 import { newNode, type Session } from "./reconcile/session";
@@ -44,9 +46,10 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     const { host, cluster, nodeName } = facts;
     // What an interrupted join left on its host is removed only together with the resource.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
-    if (!isHalfJoined && isGone(facts) && !(cluster.mke && (await isListedInMke(session)))) return undefined;
+    if (!isHalfJoined && isGone(facts) && !(cluster.mke && (await isListedInMke(session, facts)))) return undefined;
     for (const warning of [...refreshWarnings(facts, plan), ...(await leftBehind(session, outs, cluster))])
         session.log.line(warning, "quiet");
+    for (const warning of await externalWarnings(session, facts)) session.log.line(`warning: ${warning}`, "quiet");
     if (host !== undefined)
         await warnOfMissingDefaults({ ...session, hostFacts: host, clusterFacts: cluster, nodeName });
     return refreshed(outs, facts, plan);
@@ -59,6 +62,6 @@ async function leftBehind(session: Session, outs: NodeOutputs, cluster: ClusterF
 }
 
 /** MKE would install a host again that it still lists, so an interrupted removal has work left. */
-async function isListedInMke({ cluster, inputs }: Session): Promise<boolean> {
-    return removeHost((await cluster.kube.mke.config())?.hosts, inputs).kind === "patch";
+async function isListedInMke({ cluster, inputs }: Session, { peerAddress }: Facts): Promise<boolean> {
+    return removeHost((await cluster.kube.mke.config())?.hosts, { ...inputs, peerAddress }).kind === "patch";
 }

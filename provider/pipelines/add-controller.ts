@@ -2,8 +2,10 @@ import type { HostView } from "../adapters/host";
 import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
+import { followRename } from "../stages/checks/new-host";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { runAfterAdd, runBeforeAdd } from "../stages/hooks";
+import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
+import { deleteStaleNode } from "../stages/node/delete-node";
 import { giveEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { waitForVoter } from "../stages/membership/join-etcd";
@@ -44,9 +46,11 @@ export const addController = pipeline(
         return [
             step(checkBeforeJoin, { controllers, files }),
             runBeforeAdd,
+            followRename,
             stale && step(deleteStaleObject, stale),
             step(backUpBefore, upgrade?.isFirst === true ? "upgrade" : "add"),
             recordJoin,
+            deleteStaleNode,
             putFiles,
             step(syncConfiguration, files),
             syncRegistry,
@@ -114,6 +118,7 @@ const finishNode = pipeline((_: HostOperation, memberId: bigint, upgrade: Upgrad
     relabelSelinux,
     installEtcdMaintenance,
     step(backUpAfter, "add"),
+    runAfterStart,
     runAfterAdd,
     proveLock,
     markJoined,

@@ -1,4 +1,6 @@
-import { runAfterAdd, runBeforeAdd } from "../stages/hooks";
+import { followRename } from "../stages/checks/new-host";
+import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
+import { deleteStaleNode } from "../stages/node/delete-node";
 import { giveEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { markJoined } from "../stages/node/mark-node";
@@ -19,7 +21,9 @@ import { around, pipeline, step } from "./pipeline";
 export const addWorker = pipeline<HostOperation>(() => [
     step(checkBeforeJoin, { controllers: [] }),
     runBeforeAdd,
+    followRename,
     recordJoin,
+    deleteStaleNode,
     putFiles,
     syncRegistry,
     stageBinary,
@@ -41,6 +45,7 @@ export const continueWorker = pipeline<HostOperation>(() => [
 const finishJoin = pipeline<HostOperation>(() => [
     relabelSelinux,
     step(registerWithMke, false),
+    runAfterStart,
     runAfterAdd,
     proveLock,
     markJoined,

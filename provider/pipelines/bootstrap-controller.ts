@@ -1,4 +1,5 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
+import { followRename } from "../stages/checks/new-host";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, dropFiles, putFiles } from "../stages/files/program-files";
 import { stageFirstBinary } from "../stages/files/stage-binary";
@@ -33,6 +34,7 @@ export const bootstrapController = pipeline(
             !keepsRunning && [
                 checkFiles,
                 runBeforeAdd,
+                (founder: Founder) => followRename({ ...founder, mayRename: true }),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 putFiles,

@@ -42,7 +42,7 @@ export async function dryRunChecks<On extends Staged, Context>(
             if (text.startsWith(WARNING)) warnings.push(text.slice(WARNING.length));
         },
     };
-    const silent = { ...subject, log };
+    const silent = { ...subject, log, isDryRun: true };
     for (const { name, needs, reads = [], isExternal = false, steps } of checks) {
         if (reads.some((input) => unknown.includes(input))) unchecked.push(name);
         else if (needs === "write") unchecked.push(...(steps(silent, context) ? [name] : []));

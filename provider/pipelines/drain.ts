@@ -1,10 +1,12 @@
+import { optional } from "../basics/optional";
+import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { waitForDetach } from "../stages/node/volumes";
 import { MkeError, reasonOf } from "../basics/errors";
 import { cordonNode, drainNode, undoCordon, withFate, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
-import type { Operation } from "../stages/operation";
-import { around, pipeline, Result, step, type Steps } from "./pipeline";
+import type { Machine, Operation } from "../stages/operation";
+import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
 
 /** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
 export function whileUnavailable(operation: Operation, run: () => Promise<void>): Promise<void> {
@@ -40,4 +42,15 @@ async function uncordonAfter(operation: Operation, error: MkeError): Promise<Mke
         log.line(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
         return withFate(error, `Node ${nodeName} stays cordoned.`);
     }
+}
+
+/** Runs `hooks.beforeStop` and the steps that stop k0s. After a failure the node may still serve, so `hooks.afterStart` undoes the hook. */
+export function stoppingK0s<On>(host: Machine | undefined, steps: Steps<On>): Steps<On> {
+    if (host === undefined) return steps;
+    const undoOnFailure = (_: On, run: () => Promise<void>): Promise<void> =>
+        run().catch(async (error: unknown) => {
+            await optional(runAfterStart(host));
+            throw error;
+        });
+    return around<On>(undoOnFailure, [on(host, runBeforeStop), steps]);
 }

@@ -4,6 +4,7 @@ import { defined } from "../basics/defined";
 import type { Leaver } from "../decide/state/controller-lease";
 import type { Member } from "../model/cluster";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
+import { checkExternalAddress } from "../stages/checks/external-address";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
 import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { proveSameEtcd } from "../stages/checks/same-etcd";
@@ -29,7 +30,7 @@ import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { Operation } from "../stages/operation";
 import { beforeRemoval, deregister, resetMachine, type WorkerRemoval } from "./remove-worker";
 import { concurrently, on, pipeline, step } from "./pipeline";
-import { drain } from "./drain";
+import { drain, stoppingK0s } from "./drain";
 import { releaseUpgradeRecord } from "../stages/upgrade/progress";
 
 /** What of a controller is left to remove: decided by the matrix, found in the facts. */
@@ -51,12 +52,13 @@ export const removeController = pipeline((operation: Operation, removal: Control
         // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
         finished === undefined && step(requireStableCluster, exemptFromHealth(clusterFacts, nodeName, member)),
         member !== undefined && removal.recordAs !== "rebuild" && warnOfPinnedAddress,
+        member && steps.leave === "leave" && on(host ?? operation, step(checkExternalAddress, "removal")),
         step(beforeRemoval, removal),
         member && step(backUpBefore, "remove"),
         step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove", gone)),
         isObjectFirst(removal) && step(deleteObject, removal),
         steps.order !== "leave-first" && node && steps.drain && step(drain, watch),
-        step(leaveAndReset, removal, watch),
+        stoppingK0s<Operation>(member && host, step(leaveAndReset, removal, watch)),
         step(verifyMembership, defined({ removed: member?.id })),
         gone !== undefined && [step(recordRemoved, gone, host), warnOfStaleKubeProxy],
         step(deregister, removal, gone !== undefined),

@@ -9,7 +9,7 @@ import { checkVersions } from "../stages/checks/check-versions";
 import { deregisterFromMke } from "./mke";
 import type { HostOperation, Machine, Operation } from "../stages/operation";
 import { around, on, pipeline, step } from "./pipeline";
-import { drain, whileUnavailable } from "./drain";
+import { drain, stoppingK0s, whileUnavailable } from "./drain";
 
 /** What of a node is left to remove: decided by the matrix, found in the facts. */
 export interface WorkerRemoval extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "successor">> {
@@ -31,8 +31,7 @@ export const removeWorker = pipeline((operation: Operation, removal: WorkerRemov
     const leave = [
         checkVersions,
         node && steps.drain ? step(drain, undefined, begin) : begin,
-        proveLock,
-        on(host, stopService),
+        stoppingK0s<Operation>(host, [proveLock, on(host, stopService)]),
         node && [proveLock, step(deleteNode, node)],
     ];
     return [

@@ -6,6 +6,7 @@
 import { MkeError } from "../basics/errors";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
+import { isDisruptive } from "../decide/plans/plan-maintenance";
 import { needsNoRepair } from "../decide/plans/repair-plan";
 import { markerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
@@ -13,8 +14,9 @@ import { overrideAdvice } from "../model/health";
 import { nodeNamed } from "../model/named";
 import type { Work } from "../model/turn";
 import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { checkExternalAddress, waitForRotation } from "../stages/checks/external-address";
 import { takeBaseline } from "../stages/health/baseline";
-import { runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
+import { runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
 import { backUpBefore } from "../stages/membership/backup";
@@ -26,7 +28,7 @@ import { recordTurn, releaseTurn } from "../stages/record-turn";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
 import { checkBeforeUpdate, reinstallOf, type UpdateContext, updateContextOf } from "./before-update";
 import { changeNode } from "./change-node";
-import { drain, whileUnavailable } from "./drain";
+import { drain, stoppingK0s, whileUnavailable } from "./drain";
 import { around, on, pipeline, step, type Steps } from "./pipeline";
 import { markExisting, startsK0s } from "./reconcile-node";
 
@@ -55,6 +57,7 @@ const applyUpdate = pipeline((operation: HostOperation, context: UpdateContext) 
         on(begun, step(takeTurn, context, work)),
     );
     return [
+        stopsK0s(context) && step(checkExternalAddress, "stop"),
         upgrade?.restart && isInService(operation) && runBeforeUpgrade,
         // Before any change, so that a restored cluster has no cordon and no turn in progress.
         upgrade?.isFirst ? step(backUpBefore, "upgrade") : rebootsOnlyController && step(backUpBefore, "reboot"),
@@ -65,6 +68,17 @@ const applyUpdate = pipeline((operation: HostOperation, context: UpdateContext) 
         step(markExisting, needsProof || repair.action === "wait-ready"),
     ];
 });
+
+function stopsK0s(context: UpdateContext): boolean {
+    const { upgrade, rollback, maintenance, repair } = context;
+    const restarts = [
+        upgrade?.restart,
+        reinstallOf(context)?.restart,
+        repair.isPreventive,
+        repair.action === "restart",
+    ].includes(true);
+    return restarts || rollback !== undefined || isDisruptive(maintenance);
+}
 
 /** What holds the other nodes back until this turn has completed. The repair of a node that was broken before holds none back. */
 function workOf(context: UpdateContext): Work[] {
@@ -92,6 +106,7 @@ const takeTurn = pipeline((operation: HostOperation, context: UpdateContext, wor
         // These follow the uncordon, because they may wait for pods on this node.
         !staysOpen && [
             waitForPendingChecks,
+            waitForRotation,
             endsUpgrade && [runAfterUpgrade, completeUpgrade],
             maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
             step(releaseTurn, work),
@@ -100,11 +115,15 @@ const takeTurn = pipeline((operation: HostOperation, context: UpdateContext, wor
 });
 
 const changeAndUncordon = pipeline(
-    ({ clusterFacts, nodeName }: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
+    (operation: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
+        const { clusterFacts, hostFacts, nodeName } = operation;
+        // An interrupted turn or removal may have run `beforeStop`.
+        const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
         const { previous, labels, taints } = context.changes;
         const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
         return [
-            step(changeNode, context, onNewNode),
+            stoppingK0s<HostOperation>(stopsK0s(context) ? operation : undefined, step(changeNode, context, onNewNode)),
+            (stopsK0s(context) || wasInterrupted) && runAfterStart,
             labels && step(reconcileLabels, previous.labels),
             taints && step(reconcileTaints, previous.taints),
             !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) && liftOwnCordon,

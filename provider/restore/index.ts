@@ -24,6 +24,7 @@ export interface RestoreRequest {
     readonly on: string;
     readonly gone: readonly string[];
     readonly k0sVersion?: string | undefined;
+    readonly allowMke?: boolean | undefined;
     readonly k0sBinary?: string | undefined;
     /** The backup's cluster ID. Without it, nothing is changed. */
     readonly confirm?: string | undefined;
@@ -45,13 +46,13 @@ async function restoreArchive(
     request: RestoreRequest,
     show: (preview: RestorePreview) => void,
 ): Promise<void> {
-    const { gone, k0sVersion, confirm } = request;
+    const { gone, k0sVersion, allowMke, confirm } = request;
     const { target, others } = restoreHosts(request.nodes, request.on, read, request.k0sBinary);
     const settings = restoredSettings(read, target.inputs);
     const { archived, given, required, keys } = await restoredFiles(read, target.inputs, settings.config);
     const archive = { ...read, files: archived };
     const hosts = { target: { ...target, inputs: { ...target.inputs, files: given } }, others };
-    const known = { gone, k0sVersion, flags: archive.flags, settings, keys };
+    const known = { gone, k0sVersion, allowMke, flags: archive.flags, settings, keys };
     const { openHost, closeAll } = newHosts();
     const decide = async (outcome: string): Promise<RestorePlan> => {
         const plan =

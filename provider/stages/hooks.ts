@@ -73,6 +73,23 @@ export const runAfterUpgrade = onlyWhere(
     ),
 );
 
+export const runBeforeStop = onlyWhere(
+    (machine: Machine) => names("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
+    milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>
+        run(machine, "beforeStop", "k0s was not stopped.", deadline),
+    ),
+);
+
+export const runAfterStart = onlyWhere(
+    names("afterStart"),
+    milestone(
+        "running afterStart",
+        limit,
+        (machine: Machine, deadline: Deadline) => run(machine, "afterStart", SAME_AGAIN, deadline),
+        { belongsTogether: true },
+    ),
+);
+
 /** What to say where they are left out: on a host that does not answer or is not ours nothing is done, this neither. */
 export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     const skipped = (["beforeRemove", "afterRemove"] as const).filter((hook) => hooks[hook].length > 0);

@@ -92,6 +92,10 @@ export function newProgress(installedBinary = false): Progress {
 export interface HostOperation extends Operation {
     readonly target: Host;
     readonly hostFacts: HostFacts;
+    /** Its checks report what they find now, instead of waiting. */
+    readonly isDryRun?: boolean;
+    /** No record has the node's name yet, so its join may start over under another one. */
+    readonly mayRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetched?: string | undefined;
     /** Called once a new controller votes. If it returns true, the pipeline ends there, and a later round completes the join. */

@@ -1,7 +1,9 @@
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../../provider/basics/defined";
+import { shortList } from "../../provider/basics/text";
 import { normalAddress } from "../../provider/model/addresses";
+import { declareMachine } from "../intent";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 
@@ -40,6 +42,12 @@ export interface Machine {
      * is deleted. Default: the component's `triggers`.
      */
     triggers?: pulumi.Input<readonly unknown[]>;
+    /** Name of the Node, such as the private DNS name that AWS's cloud provider expects. Applies only to new nodes. Default: the host name. */
+    nodeName?: pulumi.Input<string> | undefined;
+    /** Address of the machine within the cluster. Applies only to new nodes. Default: detected. */
+    privateAddress?: pulumi.Input<string> | undefined;
+    /** Labels of the Node, in addition to the component's. Applies only to new nodes. Default: none. */
+    labels?: pulumi.Input<Readonly<Record<string, pulumi.Input<string>>> | undefined>;
     /** Additional resources that the node depends on. Default: none. */
     dependsOn?: pulumi.CustomResourceOptions["dependsOn"];
 }
@@ -75,7 +83,20 @@ export function withMachine<P extends Place<object>>(
     options: MachineOptions,
 ): P {
     if (machine === undefined) return place;
-    const { host, triggers, dependsOn } = machine(place.name, options, place.key);
+    const { host, triggers, dependsOn, nodeName, privateAddress, labels, ...unknown } = machine(
+        place.name,
+        options,
+        place.key,
+    );
+    const ignored = Object.keys(unknown);
+    if (ignored.length > 0) {
+        const known = "host, triggers, dependsOn, nodeName, privateAddress and labels";
+        void sdk.log.warn(
+            `${place.name}: \`machine\` returned ${shortList(ignored)}, but only ${known} are used`,
+            options.parent,
+        );
+    }
+    declareMachine(options.parent, place.name, defined({ nodeName, privateAddress, labels }));
     if (triggers === undefined && (host === undefined || typeof host === "string")) throw unnoticed(place.name);
     return { ...place, ...defined({ host, triggers }), opts: sdk.mergeOptions(place.opts, defined({ dependsOn })) };
 }

@@ -50,6 +50,13 @@ describe("pulumi-mke defrag", function () {
         assert.ok(!sim.events.some(({ what }) => what === "Compact"));
     });
 
+    it("refuses if etcd's own volume is full", async () => {
+        for (const name of NAMES) sim.find(name).volumes.set("/var/lib/k0s/etcd", 1);
+        const { code, stderr } = await defrag();
+        assert.match(stderr, /free/);
+        assert.deepEqual([code, defragmented()], [3, []]);
+    });
+
     it("refuses while a member is down, unless etcd is full", async () => {
         sim.find("c3").powerOff();
         const refused = await defrag();

@@ -180,14 +180,16 @@ describe("pulumi-mke restore", function () {
         );
     });
 
-    it("refuses a backup of MKE", async () => {
+    it("plans the restore of MKE only on request", async () => {
         const keys = [
             ["/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com", "{}"],
         ] as const;
         const content = etcdSnapshot({ clusterId: sim.cluster.id, members: [], keys });
         await editArchive((entry) => [entry.path === "etcd-snapshot.db" ? { ...entry, content } : entry]);
         lose(...OLD);
-        await assertUnchanged(() => restore("c4", [...gone(...OLD), ...confirmed()]), 3, /mkectl restore/);
+        await assertUnchanged(() => restore("c4", [...gone(...OLD), ...confirmed()]), 3, /add --allow-mke/);
+        const { stdout } = await restore("c4", [...gone(...OLD), "--allow-mke"]);
+        assert.match(stdout, /has never run on a real MKE cluster[^]*add --confirm/);
     });
 
     it("rejects an incomplete or truncated archive", async () => {

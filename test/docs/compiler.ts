@@ -5,7 +5,7 @@ import { root } from "../world/support/root";
 /** As much of the packages beside this one as the pages use; the real ones are several hundred megabytes. */
 const OTHERS = `
 type Value = import("@pulumi/pulumi").Input<string>;
-type Creates<Args> = new (name: string, args: Args) => import("@pulumi/pulumi").CustomResource;
+type Creates<Args> = new (name: string, args: Args, options?: object) => import("@pulumi/pulumi").CustomResource;
 declare module "@pulumi/aws" {
     import * as pulumi from "@pulumi/pulumi";
     export namespace ec2 {
@@ -31,6 +31,13 @@ declare module "@pulumi/aws" {
             filters?: { name: pulumi.Input<string>; values: pulumi.Input<string>[] }[];
             instanceStateNames?: pulumi.Input<string>[];
         }): pulumi.Output<{ ids: string[] }>;
+    }
+    export namespace lb {
+        type WithArn = pulumi.CustomResource & Record<"arn" | "dnsName", pulumi.Output<string>>;
+        const LoadBalancer: new (name: string, args: object) => WithArn;
+        const TargetGroup: new (name: string, args: object) => WithArn;
+        const Listener: Creates<object>;
+        const TargetGroupAttachment: Creates<{ targetGroupArn: Value; targetId: Value }>;
     }
     export namespace vpc {
         interface SecurityGroupIngressRuleArgs {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { root } from "../world/support/root";
+import { blocksOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
 const FOLDER = join(root, "examples");
@@ -30,8 +31,14 @@ describe("examples", () => {
         assert.deepEqual(complaintsAbout(new Map(programs)), []);
     });
 
-    it("have the same network in both EC2 projects, which share a description", () => {
-        assert.equal(textOf("ec2-fixed-addresses", "network.ts"), textOf("ec2", "network.ts"));
+    it("have the same load balancer for k0s and for MKE", () => {
+        assert.equal(textOf("ec2-mke", "balancer.ts"), textOf("ec2", "balancer.ts"));
+    });
+
+    it("are what the EC2 guide shows", () => {
+        const compact = (text: string): string => text.replace(/[\s,]/g, "");
+        const [excerpt] = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
+        assert.ok(compact(textOf("ec2", "index.ts")).includes(compact(excerpt ?? assert.fail("it shows nothing"))));
     });
 
     for (const name of PROJECTS) {

@@ -119,6 +119,8 @@ export interface Host extends HostView {
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
+    /** Rejects new connections from other hosts for that many seconds; 0 ends that. Returns false if the host has no iptables. */
+    rejectConnections(rule: PortRule, seconds: number, deadline: Deadline): Promise<boolean>;
     /** Deletes kube-router's routes to these CIDRs. */
     deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;
 
@@ -233,4 +235,9 @@ export interface CommandResult {
     readonly exitCode: number;
     /** The last lines, without those that look like secrets. */
     readonly output: string;
+}
+
+export interface PortRule {
+    readonly ports: readonly number[];
+    readonly dataDir: string;
 }

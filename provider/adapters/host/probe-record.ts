@@ -7,6 +7,7 @@ const KEYS: Readonly<Record<string, Count>> = {
     format: "once",
     "machine-id": "once",
     "boot-id": "maybe",
+    "cloud-init": "maybe",
     "host-name": "once",
     address: "many",
     "os-release-b64": "maybe",

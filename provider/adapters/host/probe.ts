@@ -57,6 +57,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     return allPrintable({
         address,
         machineId: record.one("machine-id"),
+        ...(record.optional("cloud-init") !== undefined && { runsCloudInit: true }),
         ...defined({ bootId: record.optional("boot-id") || undefined }),
         hostName: record.one("host-name"),
         addresses: [...new Set(record.all("address"))],

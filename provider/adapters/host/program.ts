@@ -57,6 +57,7 @@ export const PROGRAM_NAMES = [
     "reboot",
     "release-pod-addresses",
     "delete-pod-routes",
+    "reject-connections",
 ] as const;
 
 export type ProgramName = (typeof PROGRAM_NAMES)[number];

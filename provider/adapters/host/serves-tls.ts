@@ -8,18 +8,27 @@ import type { HostView } from "./index";
  * Whether a TLS handshake from the host to that address succeeds. An open port proves nothing, because a load balancer accepts
  * connections without any backend. No data is sent, so the certificate is not verified.
  */
-export async function servesTls(from: HostView, { host, port }: HostPort, deadline: Deadline): Promise<boolean> {
+export async function servesTls(from: HostView, address: HostPort, deadline: Deadline): Promise<boolean> {
+    return (await servedCertificate(from, address, deadline)) !== undefined;
+}
+
+/** The fingerprint of the certificate that is served at the address, or undefined if the handshake fails. */
+export async function servedCertificate(
+    from: HostView,
+    { host, port }: HostPort,
+    deadline: Deadline,
+): Promise<string | undefined> {
     const socket = await from.connect(host, port, deadline).catch((error: unknown) => {
         if (error instanceof ConnectionError || error instanceof TimeoutError) return undefined;
         throw error;
     });
-    if (socket === undefined) return false;
+    if (socket === undefined) return undefined;
     const tls = connect({ socket, rejectUnauthorized: false });
     const timer = setTimeout(() => tls.destroy(), deadline.remaining);
     try {
-        return await new Promise<boolean>((resolve) => {
-            tls.once("secureConnect", () => resolve(true));
-            tls.on("error", () => resolve(false)).once("close", () => resolve(false));
+        return await new Promise<string | undefined>((resolve) => {
+            tls.once("secureConnect", () => resolve(tls.getPeerCertificate().fingerprint256));
+            tls.on("error", () => resolve(undefined)).once("close", () => resolve(undefined));
         });
     } finally {
         clearTimeout(timer);

@@ -17,6 +17,7 @@ import {
     type DirsToEmpty,
     type ExpectedContent,
     type Host,
+    type PortRule,
     type ResetAnswer,
     type RestoreRequest,
     type ServiceAction,
@@ -209,6 +210,14 @@ class SshHost extends SshView implements Host {
             GATEWAYS: lines(gateways, this.address),
         };
         await this.change("release-pod-addresses", values, "releasing the old pod addresses", "failed", deadline);
+    }
+
+    async rejectConnections({ ports, dataDir }: PortRule, seconds: number, deadline: Deadline): Promise<boolean> {
+        const values = { PORTS: ports.join(" "), DURATION: String(seconds), DATA_DIR: dataDir };
+        return (
+            (await this.change("reject-connections", values, "testing a failover", "failed", deadline)).toString() ===
+            "yes"
+        );
     }
 
     async deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void> {

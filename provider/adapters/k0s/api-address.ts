@@ -31,6 +31,12 @@ export function externalHostOf(config: unknown): string | undefined {
     return external && splitHostPort(external, port).host;
 }
 
+/** `spec.api.externalAddress` with the API's port; undefined if the cluster has none. */
+export function externalServerOf(config: unknown): HostPort | undefined {
+    const { external, port } = apiOf(config);
+    return external === undefined ? undefined : splitHostPort(external, port);
+}
+
 export function apiPortOf(config: unknown): number {
     return apiOf(config).port;
 }

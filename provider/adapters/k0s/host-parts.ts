@@ -29,13 +29,13 @@ export function takeHostParts(config: Tree, ownAddress: string): { readonly drop
 }
 
 /** Directories in which etcd's arguments have it keep its data, sorted; the data directory of k0s is none of them. */
-export function etcdDirectoriesIn(config: unknown): string[] {
+export function etcdDirectoriesIn(config: unknown, flags: readonly string[] = ["data-dir", "wal-dir"]): string[] {
     const { extraArgs, rawArgs } = treeOf(treeOf(treeOf(treeOf(config)["spec"])["storage"])["etcd"]);
     const given = [
         ...Object.entries(treeOf(extraArgs)),
         ...rawArgsIn(rawArgs).map(({ name, value }) => [name, value] as const),
     ];
-    const found = given.filter(([name]) => name === "data-dir" || name === "wal-dir").map(([, value]) => textOf(value));
+    const found = given.filter(([name]) => flags.includes(name)).map(([, value]) => textOf(value));
     return [...new Set(found.filter((path) => path.startsWith("/")))].sort();
 }
 

@@ -18,7 +18,8 @@ import { readWorkerConfig } from "./worker-config";
 
 const MKE_NAMESPACE = "mke";
 const MKE: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };
-const CONFIG = { ...MKE, plural: "mkeconfigs", namespace: MKE_NAMESPACE, name: "mke" };
+const CONFIG = { ...MKE, plural: "mkeconfigs", namespace: MKE_NAMESPACE };
+const USUAL_NAME = "mke";
 /** Listed in the whole cluster: whether the kind is namespaced is not documented, and that serves both. */
 const RELEASES: CustomKind = { ...MKE, plural: "mkereleases" };
 const PLANS: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2", plural: "plans" };
@@ -28,17 +29,31 @@ const CONFLICT = 409;
 const INVALID = 422;
 
 export class MkeClient implements MkeKube {
+    /** Of the MkeConfig that was read last. */
+    private name = USUAL_NAME;
+
     constructor(private readonly calls: Calls) {}
 
+    /** The MkeConfig named `mke`, or else the only one in its namespace. */
     async config(): Promise<MkeConfigObject | undefined> {
-        return this.calls.find(async ({ custom }) => parseConfig(await custom.getNamespacedCustomObject(CONFIG)));
+        const read = (): Promise<MkeConfigObject | undefined> =>
+            this.calls.find(async ({ custom }) =>
+                parseConfig(await custom.getNamespacedCustomObject({ ...CONFIG, name: this.name })),
+            );
+        const named = await read();
+        if (named !== undefined) return named;
+        const all = await this.calls.listCustom(CONFIG, (json) => Fields.of(json).inner("metadata"));
+        const [only, another] = all.filter((metadata) => metadata.text("namespace") === MKE_NAMESPACE);
+        if (only === undefined || another !== undefined) return undefined;
+        this.name = only.needed("name");
+        return read();
     }
 
     async patchConfig(resourceVersion: string, operations: readonly PatchOperation[]): Promise<boolean> {
         const test: PatchOperation = { op: "test", path: "/metadata/resourceVersion", value: resourceVersion };
         const body = [test, ...operations];
         const patch = this.calls.ask(async ({ custom, jsonPatch }) => {
-            await custom.patchNamespacedCustomObject({ ...CONFIG, body }, jsonPatch);
+            await custom.patchNamespacedCustomObject({ ...CONFIG, name: this.name, body }, jsonPatch);
             return true;
         });
         try {

@@ -14,14 +14,16 @@ export type HostsChange =
 /** `hosts` is `spec.hosts` as it stands, undefined where the field is missing. */
 export type DecideHosts = (hosts: readonly unknown[] | undefined, inputs: HostInputs) => HostsChange;
 
-type HostInputs = Pick<
-    NodeInputs,
-    "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags"
->;
+/** `peerAddress`: the node's address within the cluster, which may differ from the one that SSH uses. */
+type Addresses = Pick<NodeInputs, "host"> & { readonly peerAddress?: string };
+
+type HostInputs = Addresses &
+    Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags">;
 
 /** An entry as far as it is looked at; the rest of it is somebody else's business. */
 interface Entry {
     readonly role?: unknown;
+    readonly privateAddress?: unknown;
     readonly installFlags?: unknown;
     readonly ssh?: {
         readonly address?: unknown;
@@ -43,7 +45,7 @@ const NOT_LISTED: HostsChange = { kind: "nothing", why: "not listed" };
  */
 export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return PLAIN_CONTROLLER;
-    const own = entriesAt(hosts, inputs.host);
+    const own = entriesAt(hosts, inputs);
     if (own.some(({ entry }) => entry.role === inputs.role)) return { kind: "nothing", why: "listed already" };
     const [other] = own;
     if (other !== undefined) {
@@ -65,10 +67,10 @@ export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInput
 /** Takes out the entries of that address and role, from the last, so that the others keep their places. */
 export function removeHost(
     hosts: readonly unknown[] | undefined,
-    { host, role }: Pick<NodeInputs, "host" | "role">,
+    { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
 ): HostsChange {
     if (role === "controller") return PLAIN_CONTROLLER;
-    const own = entriesAt(hosts, host).filter(({ entry }) => entry.role === role);
+    const own = entriesAt(hosts, addresses).filter(({ entry }) => entry.role === role);
     if (own.length === 0) return NOT_LISTED;
     const operations = own
         .reverse()
@@ -82,9 +84,9 @@ export function removeHost(
  * would write; otherwise flags of others stay in it, as they stay in the service. What is not a list of flags is left alone.
  */
 export function changeFlags(before: readonly (readonly string[])[]): DecideHosts {
-    return (hosts, { host, role, installFlags }) => {
+    return (hosts, { role, installFlags, ...addresses }) => {
         if (role === "controller") return PLAIN_CONTROLLER;
-        const own = entriesAt(hosts, host).filter(({ entry }) => entry.role === role);
+        const own = entriesAt(hosts, addresses).filter(({ entry }) => entry.role === role);
         if (own.length === 0) return NOT_LISTED;
         const operations = own.flatMap(({ entry, index }): PatchOperation[] => {
             const flags = flagsAfter(entry.installFlags ?? [], before, installFlags);
@@ -115,8 +117,15 @@ function isTextList(value: unknown): value is readonly string[] {
     return Array.isArray(value) && value.every((item) => typeof item === "string");
 }
 
-function entriesAt(hosts: readonly unknown[] | undefined, host: string): { entry: Entry; index: number }[] {
-    return entriesOf(hosts ?? []).filter(({ entry }) => isAddress(entry.ssh?.address, host));
+function entriesAt(
+    hosts: readonly unknown[] | undefined,
+    { host, peerAddress = host }: Addresses,
+): { entry: Entry; index: number }[] {
+    return entriesOf(hosts ?? []).filter(({ entry }) =>
+        [entry.ssh?.address, entry.privateAddress].some(
+            (address) => isAddress(address, host) || isAddress(address, peerAddress),
+        ),
+    );
 }
 
 function entriesOf(hosts: readonly unknown[]): { entry: Entry; index: number }[] {

@@ -112,9 +112,19 @@ function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
     return isRestored(target.host, backup.clusterId) ? "serving" : "unpacked";
 }
 
-function refuseBackup({ backup, k0sVersion }: RestoreSituation, version: string | undefined): Refusal | undefined {
-    if (backup.mke)
-        return { ...refuse("the backup is of an MKE cluster", []), advice: "Restore it with `mkectl restore`." };
+export const UNTESTED_ON_MKE =
+    "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
+    "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";
+
+function refuseBackup(
+    { backup, k0sVersion, allowMke = false }: RestoreSituation,
+    version: string | undefined,
+): Refusal | undefined {
+    if (backup.mke && !allowMke)
+        return {
+            ...refuse("the backup is of an MKE cluster", []),
+            advice: `${UNTESTED_ON_MKE}. To restore this archive, add --allow-mke.`,
+        };
     if (version === undefined) {
         const advice = "Specify the version that the backed-up controller ran with --k0s-version.";
         return { ...refuse("the backup does not record its k0s version", []), advice };

@@ -1,5 +1,5 @@
 import { memberAt, normalAddress, shareAddress } from "../../model/addresses";
-import { isDown } from "../state/scenario";
+import { isDown, isStarting, unitOf } from "../state/scenario";
 import type { Scenario } from "../tables/matrix";
 import { isMending } from "../tables/mending";
 import type { Repair, RepairSituation } from "./repair-plan";
@@ -18,7 +18,12 @@ export function withRedirect(situation: RepairSituation, scenario: Scenario, rep
     const { hostname, port } = new URL(apiServer);
     const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };
     const isUnhealthy = memberAt(cluster.members, lostServer.host)?.health === "unhealthy";
-    const isLost = isDown(scenario) && (isUnhealthy || usesGoneController(situation));
+    // A node-local balancer starts only once k0s has reached a controller, and after a restore it knows none.
+    const unit = unitOf(host);
+    const isStuck = apiAccess === "node-local" && unit !== undefined && isStarting(unit);
+    const isLost =
+        isDown(scenario) &&
+        (isUnhealthy || usesGoneController({ ...situation, apiAccess: isStuck ? "controllers" : apiAccess }));
     const hasSuccessor = apiAccess === "controllers" && !shareAddress(cluster.helper.addresses, departing);
     if (!isLost && !(hasSuccessor && shareAddress([lostServer.host], departing))) return repair;
     const why = isLost ? "is not a healthy controller" : "this run removes";

@@ -32,6 +32,7 @@ export interface RestoreSituation {
     /** Those of `lostControllers` at which the target can connect to etcd's peer port or to the API. */
     readonly listening: readonly string[];
     readonly k0sVersion: string | undefined;
+    readonly allowMke?: boolean | undefined;
     /** The flags of the backed-up controller. */
     readonly flags: readonly string[];
     readonly settings: RestoredSettings;

@@ -1,5 +1,6 @@
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
+import { HostChangedError } from "../../basics/errors";
 import { balancerFor } from "../../decide/host/architecture";
 import {
     type BootstrapDecision,
@@ -12,6 +13,7 @@ import { NO_CLUSTER_YET, NO_TICKET, type Ticket, ticketOn } from "../../model/bo
 import type { NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
+import { waitForCloudInit } from "../../stages/checks/new-host";
 import type { Founder } from "../../stages/service/first-controller";
 import type { Prefetch } from "../create/prefetch";
 import { checkedDependents } from "../reconcile/dependents";
@@ -27,11 +29,19 @@ import { rollBack } from "./ticket";
  * Returns undefined if the node has to join an existing cluster instead.
  */
 export async function bootstrapWith(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<KnownNode | undefined> {
+    return attempt(ticket, node, prefetch).catch((error: unknown) => {
+        if (!(error instanceof HostChangedError)) throw error;
+        return attempt(ticket, node, prefetch);
+    });
+}
+
+async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<KnownNode | undefined> {
     if (ticket.id === NO_TICKET) return undefined;
     const { inputs, run } = node;
     const target = openTarget(node);
     const host = await probeTarget(target, node);
     if (ticketOn(host)?.token !== ticket.id) return undefined;
+    if (host.runsCloudInit === true) await waitForCloudInit(machineOn(target, inputs, host));
 
     const listed = [inputs.host, ...inputs.cluster.controllers.map((one) => one.host)];
     const decide = async (): Promise<BootstrapDecision> => {

@@ -1,6 +1,6 @@
 /** Joins or adopts a node: for a create, for an update that resumes one, and for a rebuild. */
 import { documentPath } from "../../basics/documents";
-import { RefusedError } from "../../basics/errors";
+import { HostChangedError, RefusedError } from "../../basics/errors";
 import { removedIn } from "../../cluster/removed-controllers";
 import { resourceId } from "../../decide/host/names";
 import { unsealedWarning } from "../../decide/plans/bootstrap";
@@ -20,6 +20,7 @@ import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { undoJoin } from "../../pipelines/undo-join";
 import type { Run } from "../../run/run";
 import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, foundHalfMade } from "../found";
@@ -27,6 +28,7 @@ import { replan } from "../reconcile/loop";
 import { controllersOf, hostOperationOf, type PoolRound } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import type { Node } from "../reconcile/session";
+import { machineOn, PROBE_STAGE } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { plannedJoin } from "./candidate";
@@ -59,12 +61,19 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined
         onPlanned: (facts, plan) => recordAdd(run, facts, plan),
         locksMachine: () => true,
         prepare: async (round) => {
+            if (isJoin(round.plan)) await awaitFirstBoot(round);
             if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
             await options.prefetch?.beforeJoin(round);
         },
         beforeRemovingDead: (round) => checkSuccessor(options, round),
         apply: (round) => (isJoin(round.plan) ? succeed : add)(options, round),
     };
+}
+
+/** Plans again once cloud-init has finished. */
+export async function awaitFirstBoot({ session: { target, inputs }, facts: { host } }: Round): Promise<void> {
+    if (host?.runsCloudInit === true && (await waitForCloudInit(machineOn(target, inputs, host))))
+        throw new HostChangedError({ stage: PROBE_STAGE, host: inputs.host, what: "cloud-init has finished" });
 }
 
 /** Records the machine behind a new node, so that deletes leave it alone (safety.md 30) and its clones do not join (safety.md 4). */
@@ -141,7 +150,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
     const yieldsLock = (): boolean => (turn.isYielded = options.yieldsLock?.(operation) === true);
     const runPipeline = (subject: HostOperation, steps: AddPlan, given?: KnownSettings): Promise<void> =>
         addNode(
-            { ...subject, yieldsLock },
+            { ...subject, yieldsLock, mayRename: facts.isNew === true && !subject.progress.hostChanged },
             steps,
             subject.kind === "controller" ? controllersOf(subject, run) : [],
             given,

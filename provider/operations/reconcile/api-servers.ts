@@ -5,12 +5,15 @@ import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { reasonOf } from "../../basics/errors";
+import { externalAddressWarnings } from "../../cluster/external-address";
 import { API_SERVER_ANNOTATION } from "../../decide/host/names";
 import { serverNames } from "../../decide/plans/stranded";
+import type { Facts } from "../../decide/tasks/facts";
 import { withPort } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { kindOf } from "../../model/inputs";
 import { minorsBehind } from "../../model/k0s-version";
+import { nodeNamed } from "../../model/named";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
 import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
 import type { Session } from "./session";
@@ -74,4 +77,13 @@ async function serving(
         addresses.map((address) => host.reach(address, port, deadline.within(PROBE_TIMEOUT))),
     );
     return results.includes("open") ? addresses.filter((_, index) => results[index] === "open") : addresses;
+}
+
+/** For a refresh and `inspect`. Controllers always check the external address, and a worker does once its Node is NotReady. */
+export async function externalWarnings({ cluster, target, inputs }: Session, facts: Facts): Promise<string[]> {
+    if (facts.host === undefined) return [];
+    if (inputs.role !== "worker") return externalAddressWarnings(cluster, [cluster.helper, target]);
+    return nodeNamed(facts.cluster.nodes, facts.nodeName)?.ready === false
+        ? externalAddressWarnings(cluster, [target])
+        : [];
 }

@@ -1,4 +1,12 @@
-import { ApiError, ConnectionError, LockError, MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import {
+    ApiError,
+    ConnectionError,
+    HostChangedError,
+    LockError,
+    MkeError,
+    reasonOf,
+    RefusedError,
+} from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Progress } from "../../stages/operation";
@@ -34,6 +42,8 @@ const RETRY_POLICIES = {
     "stored-login": { times: ONCE },
     /** The node is the only controller, and had to be started. */
     "started-alone": { times: ONCE },
+    /** cloud-init or `hooks.beforeAdd` has changed a host that is about to join. */
+    "host-changed": { times: { change: 2, read: 0 }, message: (why) => `planning again: ${why}` },
     /** Other operations of this run come first, and may change the plan. */
     "others-first": { times: ALWAYS },
     /** The plan was refused under the lock because of what this run changed meanwhile. */
@@ -94,6 +104,7 @@ export class OwnHelperError extends RefusedError {
 /** Rethrows the error of a round, unless another helper may succeed: nothing was changed yet, or the change can be resumed. */
 export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): Again {
     if (error instanceof OwnHelperError) return { again: "helper-is-target", of: error.helper, error };
+    if (error instanceof HostChangedError) return { again: "host-changed", error };
     if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
     if (begun && !(isResumable === true && isConnectionLost(error))) throw error;
     return { again: isHelperRemoved ? "helper-removed" : "helper-lost", error };

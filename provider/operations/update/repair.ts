@@ -15,7 +15,7 @@ import type { TurnQueue } from "../../run/rollout";
 import { recordResource } from "../../stages/membership/record-resource";
 import { changedInputs, isStoredOnly, requestsRestart } from "../../state/diff";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
-import { addUnder, type JoinOptions } from "../create/join";
+import { addUnder, awaitFirstBoot, type JoinOptions } from "../create/join";
 import { foundIn } from "../found";
 import { operationOf, type PoolRound, whileAway } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
@@ -58,7 +58,9 @@ export function repairTask(node: StoredNode, options: JoinOptions, attempt: Atte
         // The join of a renamed worker locks its new name before the machine.
         locksMachine: (facts) => nameAfterRebuild(facts) === facts.nodeName,
         prepare: async (round) => {
-            if (round.plan.kind === "rebuild") await prepareUpgradeByJoin(round);
+            if (round.plan.kind !== "rebuild") return;
+            await awaitFirstBoot(round);
+            await prepareUpgradeByJoin(round);
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "blocked") return plan;

@@ -1,9 +1,9 @@
 import type { HostView } from "../../adapters/host";
 import { addressesOf, shareAddress, withPort } from "../../model/addresses";
-import { apiPortOf, apiServerOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
+import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { unchanged } from "../../decide/plans/refusal";
-import type { Deadline } from "../../basics/deadline";
+import { Deadline, type Look, waitFor } from "../../basics/deadline";
 import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { type HostOperation, runsWorkloads } from "../operation";
@@ -14,6 +14,9 @@ import { CHECK_SECONDS } from "../timing";
 export const PROBE_TIMEOUT = 4000;
 
 export const OPEN_PORTS = "Open these ports between the nodes (security group, firewall, load balancer) and run again.";
+
+const CHECK_BALANCER =
+    "Check that the load balancer has a listener and a healthy controller for this port, and that the host may reach it. Then run again.";
 
 interface Path {
     readonly from: HostView;
@@ -33,24 +36,49 @@ const LOGIN_TIMEOUT = 20_000;
  */
 export const checkReachability = stage(
     "checking reachability",
-    CHECK_SECONDS,
-    async (operation: HostOperation, controllers: readonly HostView[], deadline: Deadline) => {
+    ({ timeouts }) => timeouts.api,
+    async (operation: HostOperation, controllers: readonly HostView[], limit: Deadline) => {
+        const deadline = Deadline.afterSeconds(CHECK_SECONDS);
         const paths =
             operation.kind === "controller"
                 ? controllerPaths(operation, await membersAmong(operation, controllers, deadline))
                 : workerPaths(operation);
-        const closed = await closedAmong(paths, deadline);
+        const balanced = paths.filter((path) => leadsToBalancer(path, operation));
+        const closed = await closedAmong(
+            paths.filter((path) => !balanced.includes(path)),
+            deadline,
+        );
+        const waits = closed.length === 0 && operation.isDryRun !== true;
+        const advice = closed.length === 0 ? CHECK_BALANCER : OPEN_PORTS;
+        closed.push(...(await closedAfterWarmUp(balanced, waits ? limit : limit.within(0))));
         if (closed.length > 0) {
             throw new RefusedError({
                 stage: "checking reachability",
                 host: operation.target.address,
                 what: closed.join("; "),
-                advice: `${OPEN_PORTS} ${unchanged(operation.begunBefore)}`,
+                advice: `${advice} ${unchanged(operation.begunBefore)}`,
             });
         }
         return `${counted(paths.length, "path")} open`;
     },
 );
+
+function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation): boolean {
+    return (
+        to === externalHostOf(cluster.config) &&
+        !clusterFacts.members.some(({ peerHosts }) => shareAddress(peerHosts, [to]))
+    );
+}
+
+/** A cloud's load balancer takes minutes to register a target. */
+function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
+    const look = async (): Promise<Look<string[]>> => {
+        const closed = await closedAmong(paths, Deadline.after(PROBE_TIMEOUT));
+        const seen = `waiting for the load balancer to have a healthy target: ${closed.join("; ")}`;
+        return closed.length === 0 || deadline.expired ? { done: closed } : { seen };
+    };
+    return waitFor({ stage: "checking reachability", deadline, look, interval: 2000 });
+}
 
 /** A listed controller may be switched off, or not a member yet: its firewall is nobody's business then. */
 async function membersAmong(

@@ -8,6 +8,7 @@ import { filterHealth, type NodeHealth, POD_CHECK, withoutReasons } from "../../
 import { nodeNamed } from "../../model/named";
 import { FAILING_ANNOTATION, failingBeforeUpgrade } from "../../model/system-pods";
 import { unfinishedWork } from "../../model/turn";
+import { measureRotation } from "../checks/external-address";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { measureNetwork, readSystemFacts, reportedHealth } from "./measure";
@@ -20,7 +21,12 @@ export const takeBaseline = stage(
     ({ timeouts }) => timeouts.ready,
     async (operation: HostOperation, { isUpgrade }: { readonly isUpgrade: boolean }, deadline: Deadline) => {
         const recorded = markerOf(operation.hostFacts)?.baseline;
-        operation.progress.baseline = recorded ?? withoutReasons(await measure(operation, isUpgrade, deadline));
+        operation.progress.baseline =
+            recorded ??
+            withoutReasons({
+                ...(await measure(operation, isUpgrade, deadline)),
+                ...(await measureRotation(operation)),
+            });
         return recorded && nothingToDo("an earlier run recorded it");
     },
     { retriesApi: true },

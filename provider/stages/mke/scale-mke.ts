@@ -20,7 +20,7 @@ const CLAUSES_SHOWN = 4;
 export const waitForRelease = stage("waiting for the MkeRelease", ({ timeouts }) => timeouts.addons, untilReleaseReady);
 
 export async function untilReleaseReady(
-    { cluster, inputs }: Operation,
+    { cluster, peerAddress, inputs }: Operation,
     decide: DecideHosts,
     deadline: Deadline,
 ): Promise<Outcome> {
@@ -32,7 +32,7 @@ export async function untilReleaseReady(
         advice: "Check `kubectl get mkereleases -A -o yaml`; then run again: only the MkeConfig update remains.",
         look: async () => {
             const [config, releases] = await Promise.all([cluster.kube.mke.config(), cluster.kube.mke.releases()]);
-            if (config === undefined || decide(config.hosts, inputs).kind !== "patch")
+            if (config === undefined || decide(config.hosts, { ...inputs, peerAddress }).kind !== "patch")
                 return { done: nothingToDo("not needed") };
             const { version } = config;
             if (version === undefined) return { done: "MkeConfig specifies no version" };

@@ -4,12 +4,12 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { untilReleaseReady } from "./scale-mke";
-import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage } from "../stage";
+import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
 /** What is said where the CRD is there and its one object is not. */
-const NO_CONFIG = "there is no MkeConfig mke in namespace mke";
+const NO_CONFIG = "namespace mke has no MkeConfig, or several and none named mke";
 
 /** Before anything is changed: the host will be able to be listed in MkeConfig. */
 export const foreseeRegistration = onlyWhere(
@@ -17,7 +17,7 @@ export const foreseeRegistration = onlyWhere(
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();
         if (config === undefined) return nothingToDo(NO_CONFIG);
-        const change = addHost(config.hosts, operation.inputs);
+        const change = addHost(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
         if (change.kind === "refuse") throw refusal(operation, change.why, unchanged(operation.begunBefore));
         return change.kind === "nothing" ? nothingToDo(change.why) : "the host can be listed";
     }),
@@ -58,7 +58,7 @@ interface ConfigUpdate {
  * a webhook says no to fails in its own words.
  */
 async function bringEntry(operation: Operation, decide: DecideHosts, deadline: Deadline): Promise<ConfigUpdate> {
-    const { cluster, inputs } = operation;
+    const { cluster, inputs, peerAddress } = operation;
     return waitFor<ConfigUpdate>({
         stage: STAGE,
         host: inputs.host,
@@ -67,8 +67,14 @@ async function bringEntry(operation: Operation, decide: DecideHosts, deadline: D
         advice: "Run again; completed steps are skipped.",
         look: async () => {
             const config = await cluster.kube.mke.config();
-            if (config === undefined) return { done: { changed: false, outcome: nothingToDo(NO_CONFIG) } };
-            const change = decide(config.hosts, inputs);
+            if (config === undefined)
+                return {
+                    done: {
+                        changed: false,
+                        outcome: withWarning(`warning: ${NO_CONFIG}, so \`spec.hosts\` is not updated`),
+                    },
+                };
+            const change = decide(config.hosts, { ...inputs, peerAddress });
             if (change.kind === "refuse") throw refusal(operation, change.why, "Only the MkeConfig update remains.");
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
             // The wait for a webhook may be long, and this process may have slept in it.
@@ -85,6 +91,6 @@ function refusal({ inputs }: Operation, why: string, state: string): RefusedErro
         stage: STAGE,
         host: inputs.host,
         what: why,
-        advice: `${state} Set \`mke.keyPath\`, or correct \`spec.hosts\` (kubectl -n mke edit mkeconfig mke), and run again.`,
+        advice: `${state} Set \`mke.keyPath\`, or correct \`spec.hosts\` (kubectl -n mke edit mkeconfig), and run again.`,
     });
 }

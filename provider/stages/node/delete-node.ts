@@ -1,7 +1,10 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
+import { hasHeartbeat } from "../../decide/state/alive";
+import { addressesOf, shareAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
-import type { Operation } from "../operation";
-import { milestone } from "../stage";
+import { nodeNamed } from "../../model/named";
+import type { HostOperation, Operation } from "../operation";
+import { action, milestone } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
 
 const STAGE = "deleting the Node";
@@ -30,3 +33,24 @@ export const deleteNode = milestone(
         });
     },
 );
+
+/** A kubelet would take over the Node of a vanished machine with the same name, along with its providerID and its taints. */
+export const deleteStaleNode = action(
+    async (operation: HostOperation) => {
+        const node = staleNodeOf(operation);
+        if (node === undefined) return;
+        operation.log.line(
+            `warning: deleting Node ${node.name}, which an earlier machine at this address has left behind`,
+            "quiet",
+        );
+        await operation.held.prove();
+        await deleteNode(operation, node);
+    },
+    (operation) => (staleNodeOf(operation) === undefined ? [] : [STAGE]),
+);
+
+function staleNodeOf({ clusterFacts, hostFacts, nodeName }: HostOperation): NodeObject | undefined {
+    const node = nodeNamed(clusterFacts.nodes, nodeName);
+    if (node === undefined || ["", hostFacts.machineId].includes(node.machineId)) return undefined;
+    return shareAddress(node.addresses, addressesOf(hostFacts)) && !hasHeartbeat(node, clusterFacts) ? node : undefined;
+}

@@ -9,6 +9,7 @@ import { readCluster } from "../../cluster/cluster-view";
 import { connectCluster } from "../../cluster/helper";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import type { OperationRecord } from "../../model/host";
+import { withSettledName } from "../checks/new-host";
 import type { Installation } from "../operation";
 import { markHost } from "../record-operation";
 import { answer, milestone, stage } from "../stage";
@@ -36,15 +37,20 @@ export const recordBootstrap = stage(
 );
 
 /** Without a token file, k0s creates a cluster. The service of an interrupted run is replaced: its flags may be why it failed. */
-export const installFirstService = stage("installing k0s", COMMAND_SECONDS, (founder: Founder, deadline: Deadline) => {
-    const { inputs, peerAddress, hostFacts } = founder;
-    const more = [
-        ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
-        ...(hostFacts.units.controller === undefined ? [] : ["--force"]),
-    ];
-    const flags = installFlags(inputs, peerAddress, more).filter((flag) => flag !== TOKEN_FLAG);
-    return installWith(founder, flags, deadline);
-});
+export const installFirstService = stage(
+    "installing k0s",
+    COMMAND_SECONDS,
+    async (founder: Founder, deadline: Deadline) => {
+        const { peerAddress, hostFacts } = founder;
+        const inputs = await withSettledName(founder);
+        const more = [
+            ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
+            ...(hostFacts.units.controller === undefined ? [] : ["--force"]),
+        ];
+        const flags = installFlags(inputs, peerAddress, more).filter((flag) => flag !== TOKEN_FLAG);
+        return installWith(founder, flags, deadline);
+    },
+);
 
 /** Returns the cluster's ID. */
 export const waitForCluster = milestone(

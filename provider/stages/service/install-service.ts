@@ -1,4 +1,3 @@
-import { keepingName } from "../../decide/host/names";
 import { withoutValues } from "../../adapters/k0s/given-values";
 import { installFlags } from "../../adapters/k0s/install-flags";
 import { JOIN_GUARD_PATH, joinGuard } from "../../adapters/k0s/join-guard";
@@ -10,6 +9,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
 import { namesIn } from "../../model/flags";
 import { NEEDS_TOKEN_AT_START } from "../../model/k0s-version";
+import { withSettledName } from "../checks/new-host";
 import type { HostOperation, Installation, Machine } from "../operation";
 import { milestone, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
@@ -82,10 +82,7 @@ export const installService = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const { peerAddress, hostFacts } = operation;
-        const inputs = withMkeDefaults(
-            keepingName(operation.inputs, hostFacts, operation.nodeName),
-            await readMkeDefaults(operation),
-        );
+        const inputs = withMkeDefaults(await withSettledName(operation), await readMkeDefaults(operation));
         const facts = {
             helperArgs: operation.cluster.helperFacts.args ?? [],
             role: inputs.role,

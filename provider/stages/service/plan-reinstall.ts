@@ -123,14 +123,16 @@ async function environmentChange(
 
 /** Asked only where flags change, in a cluster with MKE. */
 async function entryChange(
-    { cluster, clusterFacts, inputs }: HostOperation,
+    { cluster, clusterFacts, inputs, peerAddress }: HostOperation,
     before: readonly NodeSettings[],
 ): Promise<DecideHosts | undefined> {
     const flags = before.map(({ installFlags }) => installFlags);
     if (!clusterFacts.mke || flags.every((earlier) => sameFlags(earlier, inputs.installFlags))) return undefined;
     const decide = changeFlags(flags);
     const config = await cluster.kube.mke.config();
-    return config !== undefined && decide(config.hosts, inputs).kind === "patch" ? decide : undefined;
+    return config !== undefined && decide(config.hosts, { ...inputs, peerAddress }).kind === "patch"
+        ? decide
+        : undefined;
 }
 
 /** One file. */

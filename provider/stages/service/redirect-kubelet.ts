@@ -1,4 +1,4 @@
-import { apiServerOf, type HostPort } from "../../adapters/k0s/api-address";
+import { apiAccessOf, apiServerOf, type HostPort } from "../../adapters/k0s/api-address";
 import { withServer } from "../../adapters/kube/kubeconfig";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
@@ -42,7 +42,8 @@ export async function planRedirect(
     if (!shareAddress([lost.host], await controllerAddresses(operation))) {
         const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
         if (isOpen) return undefined;
-        if (!shareAddress([lost.host], listedBefore))
+        // Node-local load balancing excludes an external load balancer.
+        if (!shareAddress([lost.host], listedBefore) && apiAccessOf(cluster.config) !== "node-local")
             throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
     }
     const next = apiServerOf(cluster.config, cluster.helper.address);

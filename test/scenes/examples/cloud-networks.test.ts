@@ -7,6 +7,7 @@ interface Declared {
     readonly type: string;
     readonly args: Readonly<Record<string, unknown>>;
     readonly dependsOn: unknown;
+    readonly machine: unknown;
 }
 
 /** What an example declares, with one machine per component. A resource's ID and name are its type; a setting's value is its key. */
@@ -19,6 +20,7 @@ async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Dec
             readonly id = type;
             readonly name = type;
             readonly dependsOn: unknown;
+            readonly machine: unknown;
 
             constructor(
                 name: string,
@@ -27,7 +29,7 @@ async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Dec
             ) {
                 this.dependsOn = options?.dependsOn;
                 declared.push(this);
-                args.machine?.(name, {}, "a");
+                this.machine = args.machine?.(name, {}, "a");
             }
         };
     class Config {
@@ -69,6 +71,21 @@ describe("the networks of the cloud examples", () => {
         });
     }
 
+    for (const [example, ports] of [
+        ["ec2", [6443, 8132, 9443]],
+        ["ec2-mke", [33001, 6443, 8132, 9443]],
+    ] as const) {
+        it(`${example} makes a controller depend on its attachment to every target group`, async () => {
+            const { of } = await declaredBy(example);
+            assert.deepEqual(
+                of(/^TargetGroup$/).map(({ args }) => [args["port"], args["preserveClientIp"]]),
+                ports.map((port) => [port, "false"]),
+            );
+            const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
+            assert.equal(dependsOn.filter(({ type }) => type === "TargetGroupAttachment").length, ports.length);
+        });
+    }
+
     it("openstack encapsulates pod traffic, and allows it between all instances", async () => {
         const { of } = await declaredBy("openstack");
         assert.deepEqual(of(/^MkeControlPlane$/)[0]?.args["k0sConfig"], {
@@ -97,7 +114,9 @@ describe("the networks of the cloud examples", () => {
             const { settings } = await declaredBy(example);
             assert.ok(settings.includes("adminCidr"));
             assert.deepEqual(
-                settings.filter((key) => !textOf(readme, "README.md").includes(`\`${key}\``)),
+                settings.filter(
+                    (key) => !(textOf(readme, "README.md") + textOf(example, "README.md")).includes(`\`${key}\``),
+                ),
                 [],
             );
         });

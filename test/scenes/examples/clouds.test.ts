@@ -1,10 +1,19 @@
 import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { afterEach, it } from "mocha";
+import { hostEntry, SimMke } from "../../world/sim/mke";
+import type { Simulation } from "../../world/sim/simulation";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
 import { describeEngine, type Scene, watchVoters } from "../e2e/scene";
 import { cloudPackages } from "./cloud-packages";
 import { addMachines, exampleProgram, textOf } from "./example";
+
+const BALANCER = "192.0.2.200";
+const ZONES = ["a", "b", "c"];
+
+/** A setting for each zone. */
+const inZones = (key: string, valueAt = (_: number): string => key): Record<string, string> =>
+    Object.fromEntries(ZONES.map((zone, at) => [`mke:${key}-${zone}`, valueAt(at)]));
 
 describeEngine("the examples with machines of a cloud", (start) => {
     let cloud: Cloud;
@@ -16,6 +25,8 @@ describeEngine("the examples with machines of a cloud", (start) => {
         engine.configure({
             ...{ "mke:ami": image, "mke:image": image, "mke:privateKey": sim.privateKey },
             ...{ "mke:vpc": "vpc", "mke:natGateway": "nat", "mke:zone": "a", "mke:keyName": "key" },
+            ...{ ...inZones("subnetCidr"), ...inZones("natGateway"), ...inZones("subnet") },
+            ...{ "mke:region": "region", "mke:securityGroup": "group" },
             ...{ "mke:subnetCidr": "10.77.0.0/16", "mke:adminCidr": "10.78.0.0/24" },
             ...{ "mke:controllerFlavor": "large", "mke:workerFlavor-a": "large", "mke:workerFlavor-b": "large" },
             ...{ "mke:keyPair": "key", "mke:router": "router", "mke:dnsServer": "10.78.0.2" },
@@ -27,7 +38,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
             const scene = await start([], { isBlank: true });
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
-            const program = exampleProgram(sim, example, packagesOf(cloud));
+            const program = exampleProgram(sim, example, packagesOf(cloud, sim));
             await configure(scene, "old");
             await engine.up(program);
             assert.equal(sim.members().length, 3);
@@ -51,13 +62,47 @@ describeEngine("the examples with machines of a cloud", (start) => {
         });
     }
 
+    it("ec2-mke adopts three controllers, and replaces them with instances in MkeConfig too @long", async () => {
+        const scene = await start(["c2", "c3", "c4"], { isBlank: true });
+        const { sim, engine } = scene;
+        const config = { spec: { api: { externalAddress: BALANCER } } };
+        const old = ["c1", "c2", "c3"];
+        const addresses = old.map((name) => sim.find(name).address);
+        sim.balancer(BALANCER, old);
+        sim.bootstrapController("c1", config);
+        for (const name of old.slice(1)) sim.addSettled(name, "controller+worker", config);
+        const mke = new SimMke(
+            sim.cluster,
+            addresses.map((address) => hostEntry(address)),
+        );
+        cloud = await Cloud.start(sim, "c4");
+        const program = exampleProgram(sim, "ec2-mke", packagesOf(cloud, sim));
+        sim.world.network.targetGroups.get(BALANCER)?.register(...old.map((name) => sim.find(name)));
+        await configure(scene, "new");
+        await engine.configure({
+            "mke:clusterId": sim.cluster.id,
+            ...inZones("existing", (at) => addresses[at] ?? ""),
+        });
+        const voters = watchVoters(scene);
+        await engine.up(program);
+        assert.deepEqual(voters, []);
+        await engine.configure(inZones("existing", () => ""));
+        await engine.up(program);
+        assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
+        assert.equal(mke.hosts.length, 3);
+        assert.deepEqual(
+            addresses.filter((address) => JSON.stringify(mke.hosts).includes(address)),
+            [],
+        );
+    });
+
     it("ec2-fixed-addresses comes up with one up, and replaces machines one after the other @long", async () => {
         const scene = await start([], { isBlank: true });
         const { sim, engine } = scene;
         addMachines(sim, textOf("ec2-fixed-addresses"));
         for (const host of sim.hosts) host.powerOff();
         cloud = await Cloud.start(sim, "c1");
-        const program = exampleProgram(sim, "ec2-fixed-addresses", packagesOf(cloud));
+        const program = exampleProgram(sim, "ec2-fixed-addresses", packagesOf(cloud, sim));
         await configure(scene, "old");
         await engine.up(program);
         assert.equal(sim.members().length, 3);
@@ -72,17 +117,28 @@ describeEngine("the examples with machines of a cloud", (start) => {
     });
 });
 
-/** Instances are simulated machines. Network resources exist only in the state. */
-function packagesOf(cloud: Cloud): Record<string, unknown> {
+/** Instances and the load balancer are simulated. Other network resources exist only in the state. */
+function packagesOf(cloud: Cloud, sim: Simulation): Record<string, unknown> {
+    const group = sim.networkBalancer(BALANCER);
     const inert = (type: string) =>
         class extends pulumi.ComponentResource {
             readonly id = pulumi.output(type);
+            readonly dnsName = pulumi.output(BALANCER);
 
             constructor(name: string) {
                 super(`test:network:${type}`, name);
             }
         };
+    class TargetGroupAttachment extends inert("TargetGroupAttachment") {
+        constructor(name: string, { targetId }: { targetId: pulumi.Output<string> }) {
+            super(name);
+            targetId.apply((id) =>
+                group.register(...sim.hosts.filter((host) => host.address === id && !group.targets.includes(host))),
+            );
+        }
+    }
     return cloudPackages(inert, {
+        lb: { TargetGroupAttachment },
         ec2: { Instance: ec2InstancesOf(cloud.url), getInstancesOutput: cloud.getInstances.bind(cloud) },
         compute: { Instance: openstackInstancesOf(cloud.url) },
     });

@@ -44,15 +44,22 @@ export function exampleProgram(
     return projectOf(example, { "pulumi-mke": { ...mke, hostsFromFile }, ...others }, source);
 }
 
-/** Runs an example with these modules in place of its packages, after its `network.ts` if it has one. */
+/** Runs an example with these modules in place of its packages, after the other files that it has. */
 export function projectOf(
     example: string,
     modules: Readonly<Record<string, unknown>>,
     source = textOf(example),
 ): PulumiFn {
-    if (!existsSync(pathIn(example, "network.ts"))) return asProgram(source, modules);
     return async () => {
-        const network = await asProgram(textOf(example, "network.ts"), modules)();
-        return asProgram(source, { ...modules, "./network": network })();
+        const all = { ...modules };
+        for (const name of ["network", "balancer"].filter((one) => existsSync(pathIn(example, `${one}.ts`))))
+            all[`./${name}`] = await asProgram(textOf(example, `${name}.ts`), modules)();
+        return asProgram(source, all)();
     };
+}
+
+/** The hooks with which the `ec2` example takes a controller out of its load balancer. */
+export async function balancerHooks(): Promise<Record<"beforeStop" | "afterStart", string[]>> {
+    const exported = await asProgram(textOf("ec2", "balancer.ts"), { "@pulumi/aws": {} })();
+    return (exported as { hooks: Record<"beforeStop" | "afterStart", string[]> }).hooks;
 }

@@ -76,6 +76,7 @@ const PROGRAM_WRITES: Readonly<Record<string, Write>> = {
     "upload-finish": "join",
     "release-pod-addresses": "pod-network",
     "delete-pod-routes": "pod-network",
+    "reject-connections": "pod-network",
     reset: "reset",
     "clean-up": "folders",
 };

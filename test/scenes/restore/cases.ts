@@ -144,4 +144,20 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         },
     },
     ...KEY_CASES,
+    {
+        title: "redirects a worker that was off during the restore, in the run that adds controllers again @long",
+        async play(site, recovery) {
+            const { sim } = site;
+            await site.up(["c1"], WITH_WORKER);
+            await site.up(["c1", "c2"], WITH_WORKER);
+            recovery.fetchBackup();
+            for (const name of ["c1", "c2", "w1"]) sim.find(name).powerOff();
+            await recovery.restore({ hosts: ["c3", "w1"], on: "c3", gone: ["c1", "c2"] });
+            sim.find("w1").powerOn();
+            await site.wait();
+            await site.refresh();
+            await site.up(["c3", "c4"], WITH_WORKER);
+            assert.deepEqual(differences(sim, ["c3", "c4", "w1"]), []);
+        },
+    },
 ];

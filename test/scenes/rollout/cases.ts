@@ -1,4 +1,6 @@
+import { BALANCER_CASES } from "./balancer-cases";
 import type { RolloutCase } from "./fleet";
+import { MACHINE_CASES } from "./machine-cases";
 import { MAINTENANCE_CASES } from "./maintenance-cases";
 import { RISK_CASES } from "./risk-cases";
 import { SUCCESSOR_CASES } from "./successor-cases";
@@ -11,4 +13,6 @@ export const ROLLOUT_CASES: readonly RolloutCase[] = [
     ...TURN_CASES,
     ...SUCCESSOR_CASES,
     ...TABLE_CASES,
+    ...BALANCER_CASES,
+    ...MACHINE_CASES,
 ];

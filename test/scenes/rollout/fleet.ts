@@ -32,6 +32,8 @@ export interface RolloutCase {
     readonly start: FleetProgram;
     /** Workers use the first controller directly, instead of a node-local load balancer. */
     readonly isUnbalanced?: true;
+    /** Sets up a load balancer, whose address is the external address and replaces node-local load balancing. */
+    readonly balancer?: (sim: Simulation) => string;
     readonly play: (fleet: Fleet) => Promise<void>;
 }
 
@@ -46,11 +48,12 @@ export class Fleet {
         private readonly start: FleetProgram,
     ) {}
 
-    static async use(seed: number, { start, isUnbalanced, play }: RolloutCase): Promise<void> {
+    static async use(seed: number, { start, isUnbalanced, balancer, play }: RolloutCase): Promise<void> {
         const sim = await startSimulation({ speed: 1, wobble: false, seed });
         try {
-            const config = isUnbalanced ? {} : BALANCED;
             MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed % 256}.${11 + at}` }));
+            const external = balancer && { spec: { api: { externalAddress: balancer(sim) } } };
+            const config = external ?? (isUnbalanced ? {} : BALANCED);
             sim.bootstrapController("c1", config);
             for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
             for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addSettled(name, "worker");

@@ -12,7 +12,7 @@ export interface Endpoint {
 /** How long a backend may take to accept a connection before the next one is tried. */
 const connectTimeoutMs = 2000;
 
-function connect(backend: Endpoint): Promise<net.Socket> {
+export function connect(backend: Endpoint): Promise<net.Socket> {
     return new Promise((resolve, reject) => {
         const socket = net.connect({ host: backend.host, port: backend.port, allowHalfOpen: true });
         const timer = setTimeout(() => {

@@ -32,6 +32,8 @@ export class Writer {
     private failures = 0;
     private refusedByAll = 0;
     private longestGap = 0;
+    /** When and why each request failed. */
+    readonly errors: string[] = [];
     private readonly running: Promise<void>;
 
     private constructor(
@@ -42,12 +44,17 @@ export class Writer {
         this.running = this.run();
     }
 
-    /** With the administrator's kubeconfig of that machine. `pause`: milliseconds between two writes. */
-    static async start(admin: Machine, servers: () => readonly Machine[], pause = PAUSE): Promise<Writer> {
+    /** With the administrator's kubeconfig of that machine. `pause`: milliseconds between two writes. Without `keepAlive`, each opens a connection. */
+    static async start(
+        admin: Machine,
+        servers: () => readonly Machine[],
+        pause = PAUSE,
+        keepAlive = true,
+    ): Promise<Writer> {
         const { clusters, users } = parse(await on(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const text = (base64 = ""): Buffer => Buffer.from(base64, "base64");
         const agent = new Agent({
-            keepAlive: true,
+            keepAlive,
             ca: text(clusters[0].cluster["certificate-authority-data"]),
             cert: text(users[0].user["client-certificate-data"]),
             key: text(users[0].user["client-key-data"]),
@@ -106,10 +113,15 @@ export class Writer {
         const options = { host: address, port: 6443, path, method, headers, agent: this.agent };
         return new Promise((resolve) => {
             const asked = request({ ...options, signal: AbortSignal.timeout(PATIENCE) }, (answer) => {
+                if ((answer.statusCode ?? 0) > 404)
+                    this.errors.push(`${new Date().toISOString()} HTTP ${String(answer.statusCode)}`);
                 answer.resume();
                 answer.once("close", () => resolve(answer.complete ? answer.statusCode : undefined));
             });
-            asked.once("error", () => resolve(undefined));
+            asked.once("error", ({ message }) => {
+                this.errors.push(`${new Date().toISOString()} ${message}`);
+                resolve(undefined);
+            });
             asked.end(JSON.stringify(body));
         });
     }

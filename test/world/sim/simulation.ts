@@ -1,5 +1,6 @@
 import { createServer, type AddressInfo, type Server } from "node:net";
 import type { Duplex } from "node:stream";
+import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
 import type { SimCluster } from "./k0s/cluster";
 import { ControllerDaemon } from "./k0s/controller";
 import { WorkerDaemon } from "./k0s/worker";
@@ -271,6 +272,20 @@ export class Simulation {
             names.map((name) => this.find(name)),
             ports,
         );
+    }
+
+    /** A network load balancer without targets. It checks their health on the join API's port. */
+    networkBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
+        const { network, clock } = this.world;
+        const group = new TargetGroup<SimHost>(hasHairpin);
+        const check = (): void => {
+            for (const host of group.targets)
+                group.report(host, network.route(undefined, host.address, 9443).verdict === "open");
+            clock.after(CHECK_INTERVAL_SECONDS, check);
+        };
+        network.targetGroups.set(address, group);
+        check();
+        return group;
     }
 
     advance(seconds: number): void {

@@ -66,6 +66,7 @@ export function fakeHost(
         service: nothing,
         releasePodAddresses: nothing,
         deletePodRoutes: nothing,
+        rejectConnections: async () => true,
         serviceState: async () => ({ active: "active", sub: "running", restarts: 0 }),
         journal: async () => "",
         backUp: async ({ directory, name }) => ({ path: `${directory}/${name}`, size: 3, sha256: "ab", without: [] }),

@@ -103,6 +103,7 @@ machine() {
     else
         say_file os-release-b64 /usr/lib/os-release
     fi
+    if [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ]; then say cloud-init running; fi
     say arch "$(uname -m)"
     say cpus "$(cpus)"
     say memory-kib "$(memory_kib)"

@@ -35,6 +35,7 @@ export class WorkerDaemon extends K0sDaemon {
         const { host, port } = tokenServer(controller.config, "worker");
         this.writeFiles(cluster, httpsUrl(host, port));
         this.newKubelet(cluster).settle();
+        this.watchBalancer(httpsUrl(host, port));
         this.statusAnswers = true;
         return cluster;
     }
@@ -70,7 +71,20 @@ export class WorkerDaemon extends K0sDaemon {
         }
         this.writeFiles(cluster, server);
         this.startKubelet(cluster);
+        this.watchBalancer(server);
         this.later(TIMING.workerReady + TIMING.workerStatus, () => (this.statusAnswers = true));
+    }
+
+    /** A kubelet that reaches no API server through a network load balancer stops renewing its Lease. */
+    private watchBalancer(server: string): void {
+        const { host, port } = serverOf(server);
+        const { network } = this.world;
+        const attempts = network.targetGroups
+            .get(host)
+            ?.targets.map(() => network.route(this.host, host, port).verdict);
+        if (attempts?.includes("open") === false) this.kubelet?.stop();
+        else if (attempts !== undefined && this.kubelet?.running === false) this.kubelet.start(TIMING.workerReady);
+        if (attempts !== undefined) this.later(TIMING.kubeletRenews, () => this.watchBalancer(server));
     }
 
     /** Without its balancer the kubelet cannot reach the API, so only the log tells why. */

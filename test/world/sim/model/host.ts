@@ -90,6 +90,11 @@ export class SimHost {
     reportsReboots = true;
     /** The simulated second until which a command of an earlier connection holds the command lock. */
     commandRunsUntil = 0;
+    /** Ports on which it rejects new connections from other hosts. */
+    rejectedPorts: readonly number[] = [];
+    runsCloudInit = false;
+    /** The free space of volumes in MiB, by mount point. */
+    readonly volumes = new Map<string, number>();
     /** `AllowTcpForwarding no` in its sshd_config. */
     forbidsForwarding = false;
     private readonly rules: FirewallRule[] = [];
@@ -125,6 +130,7 @@ export class SimHost {
     /** What takes connections on that port, if anything does. `to`: the address they are made to. */
     listener(port: number, fromItself: boolean, to: string): Accept | undefined {
         if (port === SSH_PORT) return this.acceptSsh;
+        if (!fromItself && this.rejectedPorts.includes(port)) return undefined;
         return this.units.daemon?.listener(port, fromItself, to);
     }
 
@@ -159,6 +165,7 @@ export class SimHost {
     powerOff(): void {
         this.world.act(() => {
             this.powered = false;
+            this.rejectedPorts = [];
             this.gateways = [];
             this.routes = [];
             this.happened("power off");

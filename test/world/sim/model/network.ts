@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import type { TargetGroup } from "../../support/target-group";
 import { oneSpelling } from "./address";
 import type { SimHost } from "./host";
 
@@ -11,12 +12,16 @@ interface Balancer {
     readonly hosts: readonly SimHost[];
     /** Port of its own → port of the hosts; none: all ports are theirs. */
     readonly ports: Readonly<Record<number, number>>;
+    /** The next host to try; undefined for a failover balancer, which always starts with the first. */
+    turn: number | undefined;
 }
 
 /** The one network all simulated machines are on. */
 export class Network {
     private readonly machines = new Map<string, SimHost>();
     private readonly balancers = new Map<string, Balancer>();
+    /** Network load balancers by address. */
+    readonly targetGroups = new Map<string, TargetGroup<SimHost>>();
     /** What the network's name server knows besides the names of the machines. */
     readonly names = new Map<string, readonly string[]>();
     /** Where addresses lead that a cloud has moved. */
@@ -33,9 +38,14 @@ export class Network {
         return [...new Set(this.machines.values())];
     }
 
-    /** Connections to that address go to the first of these hosts where the port is open. */
-    balance(address: string, hosts: readonly SimHost[], ports: Readonly<Record<number, number>> = {}): void {
-        this.balancers.set(oneSpelling(address), { hosts, ports });
+    /** Connections to that address go to the next of these hosts on which the port is open. */
+    balance(
+        address: string,
+        hosts: readonly SimHost[],
+        ports: Readonly<Record<number, number>> = {},
+        isFailover = false,
+    ): void {
+        this.balancers.set(oneSpelling(address), { hosts, ports, turn: isFailover ? undefined : 0 });
     }
 
     /** Whoever comes from outside meets each at the address of the other one; among themselves machines have other addresses. */
@@ -71,6 +81,11 @@ export class Network {
         const address = oneSpelling(asked);
         if (from !== undefined && !from.powered) return { verdict: "blocked", host: undefined };
         if (from !== undefined && isLoopback(address)) return this.arrive(from, port, true, address);
+        const group = this.targetGroups.get(address);
+        if (group !== undefined) {
+            const target = group.pick(from);
+            return target ? this.route(undefined, target.address, port) : { verdict: "blocked", host: undefined };
+        }
         const balancer = this.balancers.get(address);
         if (balancer !== undefined) return this.balanced(from, balancer, port);
         const moved = from === undefined ? this.elastic.get(address) : undefined;
@@ -90,11 +105,18 @@ export class Network {
         return { verdict: arrives ? "refused" : "blocked", host };
     }
 
-    private balanced(from: SimHost | undefined, { hosts, ports }: Balancer, given: number): Route {
+    private balanced(from: SimHost | undefined, balancer: Balancer, given: number): Route {
+        const { hosts, ports } = balancer;
         const port = Object.keys(ports).length === 0 ? given : ports[given];
         if (port === undefined) return { verdict: "refused", host: undefined };
         const routes = hosts.map((backend) => this.route(from, backend.address, port));
-        return routes.find(({ verdict }) => verdict === "open") ?? { verdict: "refused", host: undefined };
+        const open = routes.filter(({ verdict }) => verdict === "open");
+        return (
+            open[balancer.turn === undefined ? 0 : balancer.turn++ % open.length] ?? {
+                verdict: "refused",
+                host: undefined,
+            }
+        );
     }
 
     private arrive(host: SimHost, port: number, fromItself: boolean, to: string): Route {

@@ -1,7 +1,7 @@
 import { stringify } from "yaml";
 import { type Leaf, TestCa } from "../../support/pki";
 
-/** What a k0s cluster has of certificates; one serving certificate does for all its controllers. */
+/** What a k0s cluster has of certificates. */
 export interface ClusterPki {
     readonly ca: string;
     /** What kube-controller-manager does with a request that is approved. */
@@ -11,6 +11,8 @@ export interface ClusterPki {
     readonly admin: Leaf;
     readonly kubelet: Leaf;
     readonly apiServer: Leaf;
+    /** Serving certificates for the other controllers, which each have their own. */
+    readonly otherApiServers: readonly Leaf[];
     readonly etcdServer: Leaf;
     readonly etcdClient: Leaf;
 }
@@ -30,6 +32,7 @@ export async function createPki(): Promise<ClusterPki> {
         ca: ca.cert,
         sign: (request, seconds) => ca.sign(request, seconds),
         etcdCa: etcdCa.cert,
+        otherApiServers: await Promise.all(Array.from({ length: 7 }, () => ca.issue("CN=kubernetes", SERVER_NAMES))),
         ...{ admin, kubelet, apiServer, etcdServer, etcdClient },
     };
 }

@@ -54,6 +54,7 @@ const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
     "run-command": files.runCommand,
     "reboot-required": service.rebootRequired,
     reboot: service.reboot,
+    "reject-connections": service.rejectConnections,
     "release-pod-addresses": k0s.releasePodAddresses,
     "delete-pod-routes": k0s.deletePodRoutes,
 };

@@ -18,7 +18,7 @@ type Line = readonly [key: string, value: string | number];
 export const probe: Program = (host, values) => {
     const lines: Line[] = [
         ["format", 1],
-        ...machine(host),
+        ...machine(host, values),
         ...unit(host, "controller"),
         ...unit(host, "worker"),
         ...status(host),
@@ -34,6 +34,7 @@ export const probe: Program = (host, values) => {
         ...file(host, "router-config-b64", ROUTER_CONFIG),
         ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
         ...host.routes.map((cidr): Line => ["router-route", cidr]),
+        ...(host.runsCloudInit ? [["cloud-init", "running"] as Line] : []),
         ...lock(host),
         ["end", ""],
     ];
@@ -61,7 +62,7 @@ function programFiles({ files }: SimHost, marker: string): Line[] {
     });
 }
 
-function machine(host: SimHost): Line[] {
+function machine(host: SimHost, values: Values): Line[] {
     const { arch = "amd64", cpus = 4, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
     return [
@@ -74,7 +75,7 @@ function machine(host: SimHost): Line[] {
         ["cpus", cpus],
         ["memory-kib", memoryMiB * 1024],
         ["cgroup", cgroup],
-        ["disk-free-kib", diskFreeMiB * 1024],
+        ["disk-free-kib", (host.volumes.get(values.get("DATA_DIR")) ?? diskFreeMiB) * 1024],
         ["clock", Math.floor(Date.now() / 1000) + host.world.clockSkew + clockSkew],
         ["selinux", selinux],
         ...(selinux === "disabled" ? [] : [["selinux-tool-missing", "semanage"] as const]),

@@ -129,3 +129,9 @@ function checkConfig(host: SimHost, path: string): void {
         throw new ProgramFailure(`Error: invalid node config: ${(error as Error).message}`);
     }
 }
+
+export const rejectConnections: Program = (host, values) => {
+    host.rejectedPorts = values.get("DURATION") === "0" ? [] : values.get("PORTS").split(" ").map(Number);
+    host.world.clock.after(Number(values.get("DURATION")), () => (host.rejectedPorts = []));
+    return "yes";
+};

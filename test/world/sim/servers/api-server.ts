@@ -41,7 +41,8 @@ export class ApiServers {
         const known = this.servers.get(host);
         if (known?.daemon === daemon) return known.server;
         known?.server.closeAllConnections();
-        const { cert, key } = pki.apiServer;
+        const position = known === undefined ? this.servers.size : [...this.servers.keys()].indexOf(host);
+        const { cert, key } = pki.otherApiServers[(position - 1) % pki.otherApiServers.length] ?? pki.apiServer;
         const options = { cert, key, ca: pki.ca, requestCert: true, rejectUnauthorized: false };
         const server = createServer(options, (request, response) => void this.answer(host, daemon, request, response));
         server.on("tlsClientError", () => undefined);

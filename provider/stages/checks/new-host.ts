@@ -1,0 +1,64 @@
+/** A new machine may still be changing when it first accepts a login. */
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { HostChangedError } from "../../basics/errors";
+import { keepingName } from "../../decide/host/names";
+import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { HostOperation, Installation, Machine } from "../operation";
+import { answer, milestone, withWarning } from "../stage";
+import { commandDeadline } from "../timing";
+
+const WAITING = "waiting for cloud-init";
+
+/** Returns whether it has finished. User data may itself wait for k0s, so a timeout only warns. */
+export const waitForCloudInit = milestone(
+    WAITING,
+    ({ timeouts }) => timeouts.connect,
+    async (machine: Machine, deadline: Deadline) => {
+        const look = async (): Promise<Look<boolean>> => {
+            const isRunning = (await probeOf(machine)).runsCloudInit === true;
+            return isRunning && !deadline.expired ? { seen: "it is still running" } : { done: !isRunning };
+        };
+        const hasFinished = await waitFor({
+            stage: WAITING,
+            host: machine.target.address,
+            deadline,
+            look,
+            interval: 2000,
+        });
+        return answer(
+            hasFinished,
+            hasFinished ? undefined : withWarning("warning: it is still running; continuing without it"),
+        );
+    },
+);
+
+/** Starts the join over if `hooks.beforeAdd` has renamed the host, so that the new name is checked and locked. */
+export async function followRename(machine: Machine & Pick<HostOperation, "mayRename">): Promise<void> {
+    const { mayRename = false, inputs, hostFacts } = machine;
+    if (!mayRename || inputs.hooks.beforeAdd.length === 0) return;
+    const { hostName } = await probeOf(machine);
+    if (hostName === hostFacts.hostName) return;
+    throw new HostChangedError({
+        stage: "running beforeAdd",
+        host: inputs.host,
+        what: `the host name has changed from ${hostFacts.hostName} to ${hostName}`,
+        advice: "The hook must set the same name each time that it runs.",
+    });
+}
+
+/** The inputs for installing the service. If the host has been renamed after all checks, the Node keeps the name that was planned. */
+export async function withSettledName(operation: Installation): Promise<NodeInputs> {
+    const { inputs, hostFacts, nodeName, log } = operation;
+    const host = await probeOf(operation);
+    const settled = keepingName(inputs, host, nodeName);
+    if (settled !== inputs && host.hostName !== hostFacts.hostName) {
+        const what = `the host was renamed to ${host.hostName} during the join, but its Node is called ${nodeName}`;
+        log.line(`warning: ${what}; set \`nodeName\` if a cloud provider needs the other name`, "quiet");
+    }
+    return settled;
+}
+
+function probeOf({ target, inputs }: Machine): Promise<HostFacts> {
+    return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline());
+}

@@ -1,0 +1,42 @@
+/** The target group of a network load balancer, for the lab and the simulation. */
+
+export const CHECK_INTERVAL_SECONDS = 10;
+/** Consecutive results that change a target's state. */
+const THRESHOLD = 2;
+
+/** It knows only registered targets, learns of their health late, and never retries a connection. */
+export class TargetGroup<T> {
+    private readonly states = new Map<T, { state: "initial" | "healthy" | "unhealthy"; results: boolean[] }>();
+    private turn = 0;
+
+    /** Without `hasHairpin`, a connection that is sent back to its source is lost. */
+    constructor(private readonly hasHairpin = true) {}
+
+    get targets(): T[] {
+        return [...this.states.keys()];
+    }
+
+    register(...targets: T[]): void {
+        for (const target of targets) this.states.set(target, { state: "initial", results: [] });
+    }
+
+    /** Records the result of one health check. */
+    report(target: T, hasPassed: boolean): void {
+        const known = this.states.get(target);
+        if (known === undefined) return;
+        known.results = [...known.results, hasPassed].slice(-THRESHOLD);
+        if (known.results.filter((result) => result === hasPassed).length === THRESHOLD)
+            known.state = hasPassed ? "healthy" : "unhealthy";
+    }
+
+    inState(state: "healthy" | "unhealthy"): T[] {
+        return this.targets.filter((target) => this.states.get(target)?.state === state);
+    }
+
+    /** The target of a new connection, or undefined if it is lost. Without a healthy target, the group fails open. */
+    pick(source: T | undefined): T | undefined {
+        const targets = this.inState(this.inState("healthy").length > 0 ? "healthy" : "unhealthy");
+        const target = targets[this.turn++ % targets.length];
+        return target === source && !this.hasHairpin ? undefined : target;
+    }
+}
