@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import { bagOf } from "./bag";
-import type { NodeObject } from "./cluster";
 
 /** On a Node, or the EtcdMember of a controller without one, from before its drain until its maintenance has completed. */
 export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
@@ -68,6 +67,6 @@ export function digestOfId(id: string): string {
     return createHash("sha256").update(id).digest("hex").slice(0, 12);
 }
 
-export function requestedIds(object: Pick<NodeObject, "annotations"> | undefined): string[] {
+export function requestedIds(object: { readonly annotations: Readonly<Record<string, string>> } | undefined): string[] {
     return object?.annotations[MAINTENANCE_IDS_ANNOTATION]?.split(",") ?? [];
 }

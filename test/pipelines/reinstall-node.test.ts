@@ -4,7 +4,7 @@ import type { Host } from "../../provider/adapters/host";
 import type { Kube } from "../../provider/adapters/kube";
 import { Deadline } from "../../provider/basics/deadline";
 import { CommandError, TimeoutError } from "../../provider/basics/errors";
-import type { HostOperation, Operation } from "../../provider/stages/operation";
+import type { HostOperation } from "../../provider/stages/operation";
 import { reinstallNode } from "../../provider/pipelines/reinstall-node";
 import type { ReinstallPlan } from "../../provider/stages/service/plan-reinstall";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
@@ -136,22 +136,6 @@ describe("a restart of a worker with other settings", () => {
                 "waiting for k0s",
                 "waiting for kubelet",
             ]);
-        }
-    });
-
-    it("has its turn to be away until it is Ready again, and needs none where nothing is restarted", async () => {
-        for (const restart of [true, false]) {
-            const world = worker(() => ({}));
-            const during: string[] = [];
-            const whileAway: Operation["whileAway"] = async (action) => {
-                assert.deepEqual(stagesOf(world), []);
-                const result = await action();
-                during.push(...stagesOf(world));
-                return result;
-            };
-            const operation = { ...quick(world), whileAway };
-            await reinstallNode(operation, { ...workerPlan, restart }, { stopped: false });
-            assert.equal(during.at(-1), restart ? "waiting for the Node" : undefined);
         }
     });
 

@@ -115,7 +115,7 @@ describe("the live preview of an update", () => {
         const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/audit.yaml" } } } };
         assert.equal(
             await scene.preview("c1", { k0sConfig, files: { "/etc/audit.yaml": { content: "{}" } } }),
-            "c1: live: c1 is healthy and can be updated (not checked: the values in k0s.yaml)",
+            "c1: live: c1 is healthy and can be updated (not checked: the values of the k0s settings)",
         );
         assert.match(
             await scene.preview("c1", { k0sConfig, files: UNKNOWN }),

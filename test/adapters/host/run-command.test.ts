@@ -12,13 +12,12 @@ import { skipWithout } from "../../world/support/real-parts";
 it("a command never runs beside another one, but does beside a daemon that one has started", async function () {
     skipWithout(this, "flock");
     const folder = temporaryFolder("command");
-    const run = async (COMMAND: string) => {
-        const env = { ...process.env, COMMAND, LOCK_FILE: join(folder.path, "lock") };
-        return (await promisify(execFile)("/bin/sh", ["-euc", programBody("run-command")], { env, cwd: folder.path }))
-            .stdout;
+    const run = async (command: string) => {
+        const env = { ...process.env, COMMAND: `cd ${folder.path}; ${command}`, LOCK_FILE: join(folder.path, "lock") };
+        return (await promisify(execFile)("/bin/sh", ["-euc", programBody("run-command")], { env })).stdout;
     };
     try {
-        const daemon = "(while [ -e started ]; do sleep 0.1; done) >/dev/null 2>&1 &";
+        const daemon = "sh -c 'while [ -e started ]; do sleep 0.1; done' >/dev/null 2>&1 &";
         const first = run(`touch started; ${daemon} while [ -e started ] && [ ! -e stop ]; do sleep 0.1; done`);
         while (!existsSync(join(folder.path, "started"))) await sleep(20);
         assert.equal(await run("echo second"), "busy");

@@ -212,7 +212,9 @@ EOT`,
 
     it("run a command as its author means it, and show no process list what it is", () => {
         const run = (command: string): string[] =>
-            inNamespace("run-command", { COMMAND: command }, ":", ":").said.trimEnd().split("\n");
+            inNamespace("run-command", { COMMAND: command, LOCK_FILE: "/run/command.lock" }, ":", ":")
+                .said.trimEnd()
+                .split("\n");
         assert.deepEqual(run("echo out; echo 'to \"err\"' >&2; exit 3"), ["3", "out", 'to "err"']);
         assert.deepEqual(run("set -e\nfalse\necho never"), ["1"]);
         assert.deepEqual(run('false; echo "$NOT_SET."; cat'), ["0", "."]);

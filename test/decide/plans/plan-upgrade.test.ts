@@ -82,7 +82,10 @@ describe("planning an upgrade", () => {
         });
     }
 
-    it("leaves a newer node alone", () => assert.equal(decide("c3", {}, { target: "v1.36.1+k0s.0" }), undefined));
+    it("leaves a newer node alone", () => {
+        const plan = decide("c3", {}, { target: "v1.36.1+k0s.0" });
+        assert.deepEqual(plan, { ...plan, upgrade: undefined, disruption: "none" });
+    });
 
     it("defers a controller for an unhealthy member, but not for a broken worker", () => {
         assert.match(

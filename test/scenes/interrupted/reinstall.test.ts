@@ -49,7 +49,7 @@ describe("a change of k0s settings", function () {
         assert.deepEqual(flags(), [undefined]);
         const more = { ...key, installFlags: ["--debug"] };
         const restarted = "program w1 service restart";
-        const watch = new Watch(sim, { what: MARKED, nth: 2 });
+        const watch = new Watch(sim, { what: MARKED, nth: 3 });
         await killed(world, () => world.update("w1", made.id, made.outs, more));
         assert.ok(watch.hasKilled && watch.moments.some(({ what }) => what === restarted));
         assert.deepEqual(flags(), [undefined]);

@@ -4,6 +4,7 @@ import { secret } from "@pulumi/pulumi";
 import type { MaintenanceArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { StatusError } from "../../world/sim/servers/api-request";
+import { isRestart } from "../../world/support/upgrade";
 import type { Fleet, RolloutCase } from "./fleet";
 import { addSystemPods, assertRolledOut, DAMAGES, harmOnInterruption, isInterruption } from "./harm";
 
@@ -31,6 +32,23 @@ function stepsOn({ sim }: Fleet, name: string): string[] {
 }
 
 const CASES: readonly RolloutCase[] = [
+    {
+        title: "counts a worker against maxUnavailable only for a change that restarts it",
+        start: { controllers: ["c1"], workers: ["w1"], pool: { maxUnavailable: 1 } },
+        async play(fleet) {
+            const counted = new Set<string>();
+            fleet.sim.onEvent((event) => {
+                const leases = fleet.sim.cluster.store.list(RESOURCES.leases);
+                if (leases.some(({ metadata }) => metadata.name.startsWith("pulumi-mke-away-")))
+                    counted.add(isRestart(event) ? "restart" : "other");
+            });
+            const pool = { maxUnavailable: 1, taints: ["a=b:PreferNoSchedule"] };
+            await fleet.up({ pool });
+            assert.equal(counted.size, 0);
+            await fleet.up({ pool: { ...pool, installFlags: ["--debug"] } });
+            assert.ok(counted.has("restart"));
+        },
+    },
     {
         title: "applies a setting and a maintenance between one cordon and one uncordon",
         start: TWO,

@@ -7,7 +7,12 @@ import { settingsOf } from "../../../provider/decide/tasks/changes";
 import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
-import { planReinstall, type ReinstallPlan, tryReinstall } from "../../../provider/stages/service/plan-reinstall";
+import {
+    planReinstall,
+    type ReinstallPlan,
+    requireFiles,
+    tryReinstall,
+} from "../../../provider/stages/service/plan-reinstall";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";
@@ -219,7 +224,8 @@ describe("k0s's own word on a change of settings", () => {
     const attempt = async (made: Scene): Promise<void> => {
         const { k0sConfig: wanted } = made.operation.inputs;
         const found = await plan(made, wanted === undefined ? { ...NOTHING, k0sConfig } : NOTHING);
-        assert.ok(found !== undefined);
+        assert.ok(found?.config !== undefined);
+        await requireFiles(made.operation, found.config, Deadline.afterSeconds(60));
         await tryReinstall(made.operation, found, Deadline.afterSeconds(60));
     };
 

@@ -54,35 +54,35 @@ describe(".ci/run", () => {
             "run -s fuzz": "echo '11 passed, 1 failed'; exit 1",
         });
         assert.equal(status, 0);
-        assert.equal(lines.at(-1), "977 passed, 0 failed, 7 skipped");
+        assert.equal(lines.at(-1), "978 passed, 0 failed, 7 skipped");
         assert.ok(lines.some((line) => /^reported, not counted: .* fuzz$/.test(line)));
         assert.match(lines.at(-2) ?? "", /^ +\d+ s {2}npm run test:long$/);
         assert.ok(lines.some((line) => / s {2}npm test$/.test(line)));
     });
 
     for (const [what, npm, last] of [
-        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "24 passed, 4 failed"],
-        ["tests without a last line of theirs", { test: "echo oops" }, "15 passed, 3 failed"],
+        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "25 passed, 4 failed"],
+        ["tests without a last line of theirs", { test: "echo oops" }, "16 passed, 3 failed"],
         [
             "tests that end badly after a good line",
             { test: "echo '9 passed, 0 failed'; exit 1" },
-            "24 passed, 3 failed",
+            "25 passed, 3 failed",
         ],
-        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "23 passed, 3 failed"],
+        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "24 passed, 3 failed"],
         [
             "a finding of the checks",
             { test: "echo '9 passed, 0 failed'", "run check": "exit 1" },
-            "23 passed, 3 failed",
+            "24 passed, 3 failed",
         ],
         [
             "a soak that finds a violation",
             { test: "echo '9 passed, 0 failed'", "run -s soak": "exit 1" },
-            "15 passed, 11 failed",
+            "15 passed, 12 failed",
         ],
         [
             "a benchmark that crashes",
             { test: "echo '9 passed, 0 failed'", "run bench": "exit 1" },
-            "24 passed, 3 failed",
+            "25 passed, 3 failed",
         ],
     ] as const) {
         it(`fails on ${what}`, () => {
