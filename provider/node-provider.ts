@@ -1,11 +1,12 @@
+import { rowLog } from "./basics/diagnostics";
 import { asOperation } from "./basics/engine";
+import type { Log } from "./basics/log";
 import { withLogins } from "./inputs/controllers";
 import { withMachineDefaults } from "./inputs/machine-defaults";
 import type { Origin } from "./model/host";
 import type { GivenInputs, NodeKind } from "./model/inputs";
-import { prefixedLog } from "./basics/log";
-import { tellingEnd } from "./basics/progress";
 import type { CheckResult } from "./inputs/check";
+import { nodeKey } from "./model/owner";
 import type { DiffResult } from "./state/diff";
 import type { Bag } from "./model/bag";
 import { STORED_MANIFEST } from "./model/manifest";
@@ -61,6 +62,14 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             ? {}
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
+    /** The duration leaves out the wait for the node's turn. */
+    const withResultLine = async <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> => {
+        const called = performance.now();
+        const result = await action();
+        const started = Math.max(called, run.turnStarts.get(nodeKey(kind, bag["owner"])) ?? 0);
+        logOf(bag).line(`${didBy(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
+        return result;
+    };
     /** Runs an operation that changes a node, and logs its result. */
     const change = <T>(
         bag: Bag,
@@ -69,7 +78,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         isUpdate = false,
     ): Promise<T> =>
         run.turns
-            .watching(() => asOperation(() => tellingEnd(nameOf(bag), didBy, action)))
+            .watching(() => asOperation(() => withResultLine(bag, didBy, action)))
             .catch((error: unknown) => {
                 run.noteFailure(withLogins(bag), isUpdate);
                 throw error;
@@ -178,9 +187,12 @@ function asChecked({ [STORED_MANIFEST]: _, ...inputs }: Bag): GivenInputs {
 }
 
 function leaveLater(id: string, outs: Bag): { id: string; props: Bag } {
-    const log = prefixedLog(nameOf(outs));
-    log.line("its state was written by a later version of pulumi-mke and is left unchanged", "quiet");
+    logOf(outs).line("its state was written by a later version of pulumi-mke and is left unchanged", "quiet");
     return { id, props: outs };
+}
+
+function logOf(node: Bag): Log {
+    return rowLog(load.state().rowOf(node), "info");
 }
 
 function nameOf(outs: Bag): string {

@@ -10,6 +10,7 @@ import type { Dependents } from "./dependents";
 import { linksOf } from "./links";
 import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
+import { lineageOf } from "./sdk-internals";
 
 type Settings = Pick<MkeControllerNodeArgs, "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight">;
 
@@ -123,8 +124,7 @@ export function intentProperties(
     const own = parent?.children.has(name) === true ? parent : undefined;
     const lifecycle = lifecycleIn({
         component: own?.component,
-        // The SDK keeps the inherited value in a field that its types do not show.
-        protect: opts.protect ?? (opts.parent as { readonly __protect?: boolean } | undefined)?.__protect,
+        protect: opts.protect ?? lineageOf(opts.parent).protect,
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
         resetsOnDestroy: own?.resetsOnDestroy,
     });

@@ -8,8 +8,48 @@ interface OutputInternals<T> {
     allResources(): Promise<ReadonlySet<pulumi.Resource>>;
 }
 
+interface ResourceInternals {
+    readonly __pulumiType: string;
+    readonly __parentResource: pulumi.Resource | undefined;
+    readonly __protect: boolean | undefined;
+}
+
+/** Safety checks depend on these members, so a missing one must stop the program. */
+function requireMembers<T>(object: object, names: readonly (keyof T & string)[]): T {
+    // An output's proxy returns a value for any name, but leaves `in` alone.
+    const missing = names.filter((name) => !(name in object));
+    if (missing.length === 0) return object as T;
+    throw new sdk.RunError(
+        `pulumi-mke does not support this version of @pulumi/pulumi, which lacks ${missing.join(", ")}. Upgrade pulumi-mke, or install an earlier @pulumi/pulumi.`,
+    );
+}
+
 export function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
-    return output as unknown as OutputInternals<T>;
+    return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "allResources"]);
+}
+
+/** Returns the function that keeps a program running until its result is called. */
+export function rpcKeepAlive(): () => () => void {
+    return requireMembers<typeof sdk.runtime>(sdk.runtime, ["rpcKeepAlive"]).rpcKeepAlive;
+}
+
+export interface Lineage {
+    /** Of the resource and its parents, outermost first. */
+    readonly types: readonly string[];
+    /** Includes an inherited `protect`. */
+    readonly protect: boolean | undefined;
+}
+
+/** The URN has the types too, but as an output: with its parent's, a resource would wait for all of that parent's children. */
+export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
+    if (resource === undefined) return { types: [], protect: undefined };
+    const { __pulumiType: type } = requireMembers<ResourceInternals>(resource, ["__pulumiType"]);
+    if (type === sdk.runtime.rootPulumiStackTypeName) return { types: [], protect: undefined };
+    const { __parentResource: parent, __protect: protect } = requireMembers<ResourceInternals>(resource, ["__protect"]);
+    // Only the stack and a stand-in for a remote resource, whose type is empty, have no parent.
+    if (type !== "" && sdk.runtime.getStackResource() !== undefined && !isMocked())
+        requireMembers<ResourceInternals>(resource, ["__parentResource"]);
+    return { types: [...lineageOf(parent).types, type], protect };
 }
 
 /** True in a unit test that has called `setMocks`. */

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import type * as pulumi from "@pulumi/pulumi";
 import { sdk } from "./program-sdk";
-import { internalsOf, isMocked } from "./sdk-internals";
+import { internalsOf, isMocked, rpcKeepAlive } from "./sdk-internals";
 import { manifestStub } from "./stub";
 
 /** The nodes that one manifest lists. */
@@ -20,12 +20,15 @@ export class Delivery {
     watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, isCarrier: boolean): void {
         if (sdk.runtime.isDryRun() || isMocked()) return;
         this.waiting += 1;
+        // Outside `settle`, whose errors are ignored.
+        const [urn, id, host] = [internalsOf(node.urn), internalsOf(node.id), internalsOf(node.host)];
+        const keepAlive = rpcKeepAlive();
         const settle = async (): Promise<void> => {
-            await internalsOf(node.urn).promise();
+            await urn.promise();
             // An inline program ends with its last registration, unless it is kept alive for one more.
-            setImmediate(sdk.runtime.rpcKeepAlive());
+            setImmediate(keepAlive());
             // The outputs of a skipped node are unknown, and so is the ID of one that was not created.
-            const [exists, hasRun] = await Promise.all([internalsOf(node.id).isKnown, internalsOf(node.host).isKnown]);
+            const [exists, hasRun] = await Promise.all([id.isKnown, host.isKnown]);
             this.isNodeMissing ||= !exists;
             this.hasArrived ||= isCarrier && exists && hasRun;
             this.waiting -= 1;

@@ -4,16 +4,12 @@ import { printable } from "./text";
 /** Environment variable that says how much is told; Pulumi hands its environment on to the provider process. */
 export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
-/**
- * Progress lines. In a provider process stdout is what Pulumi shows, under the stack's row, so every line
- * starts with the resource's name. Secrets never get here, at no level: callers log names, numbers and states only.
- */
+/** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
-    /**
-     * One line, without the prefix. `from`: the first level that tells it, `normal` without it. `quiet` is for warnings and what is
-     * refused, `debug` for what a person misses only when they look for a fault.
-     */
+    /** `from`: the lowest level that shows the line; default `normal`. Warnings and results are `quiet`. */
     line(text: string, from?: LogLevel): void;
+    /** Shows what is running on the resource's row. Absent if the output has no rows. */
+    status?(text: string): void;
 }
 
 /** `prefix`: name of the resource. */

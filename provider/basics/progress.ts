@@ -1,11 +1,13 @@
 import type { Deadline } from "./deadline";
-import { type Log, prefixedLog } from "./log";
+import type { Log } from "./log";
 import { firstLine } from "./text";
 import { namingLimit } from "./time-limit";
 
 /** Milliseconds between the first two lines about a wait; the pause doubles from line to line, up to the longest. */
 const FIRST_PAUSE = 10_000;
 const LONGEST_PAUSE = 60_000;
+/** Shorter stages would only flicker on a row, and fill a non-interactive log. */
+const NOTICEABLE = 1000;
 
 function longer(pause: number): number {
     return Math.min(pause * 2, LONGEST_PAUSE);
@@ -47,12 +49,14 @@ export async function tellingProgress<T>(
         log.line(`${name} … ${seconds} s so far${seen === undefined ? "" : `: ${firstLine(seen)}`}`);
     };
     const stop = repeatedly(tell, first);
+    const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), NOTICEABLE);
     try {
         return await action(deadline.heardBy((what) => (seen = what)));
     } catch (error) {
         throw namingLimit(error, deadline);
     } finally {
         stop();
+        clearTimeout(announcement);
     }
 }
 
@@ -67,16 +71,4 @@ function repeatedly(action: () => void, firstPause: number): () => void {
     };
     next(firstPause);
     return () => clearTimeout(timer);
-}
-
-/** Runs one of Pulumi's operations on a resource of that name and says what it did when it has ended well, at every level. */
-export async function tellingEnd<T>(
-    name: string,
-    didBy: (result: T) => string,
-    operation: () => Promise<T>,
-): Promise<T> {
-    const started = performance.now();
-    const result = await operation();
-    prefixedLog(name).line(`${didBy(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
-    return result;
 }

@@ -30,8 +30,13 @@ export function nodeType(kind: NodeKind): string {
 /** The Pulumi URN of the node resource with this owner. */
 export function urnOf(owner: string, kind: NodeKind): string {
     const { stack, parents, name } = partsOf(owner);
+    return urnIn(stack, `${parents === "" ? "" : `${parents}$`}${nodeType(kind)}`, name);
+}
+
+/** `type`: preceded by the types of the parents. */
+export function urnIn(stack: string, type: string, name: string): string {
     const [, project = "", stackName = ""] = stack.split("/");
-    return `urn:pulumi:${stackName}::${project}::${parents === "" ? "" : `${parents}$`}${nodeType(kind)}::${name}`;
+    return `urn:pulumi:${stackName}::${project}::${type}::${name}`;
 }
 
 /** Identifies a resource within a run. A worker and a controller may have the same name. */

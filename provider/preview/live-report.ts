@@ -1,6 +1,7 @@
+import { type Row, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
 import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
-import { type Log, prefixedLog } from "../basics/log";
+import type { Log } from "../basics/log";
 import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
 import { type Circumstances, isDrainFatal, severityOf } from "../decide/plans/forecast";
@@ -40,8 +41,11 @@ export class Report {
     /** Thrown once the check has ended, so that it is not mistaken for a failure to check. */
     failure: MkeError | undefined;
 
-    constructor(readonly name: string) {
-        this.log = prefixedLog(name);
+    readonly name: string;
+
+    constructor(row: Row) {
+        this.name = row.name;
+        this.log = rowLog(row, "info");
     }
 
     /** `subject`, here and below, names the operation: `the join`, `the removal of 10.0.0.1`. */

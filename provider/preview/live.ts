@@ -6,7 +6,7 @@ import { type Bag, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
-import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
+import { inputsOf, type NodeOutputs, rowOf } from "../state/outputs";
 import { checkAfterReset, checkBootstrap, checkCreate, JOIN } from "./live-create";
 import { checkDelete } from "./live-delete";
 import { knownControllers, knownInputs, missingInputs } from "./live-inputs";
@@ -24,7 +24,7 @@ const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
     const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
     stepsOfRuns.set(run, steps);
-    const report = new Report(resourceName(change.action === "delete" ? change : change.inputs));
+    const report = new Report(rowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs));
     const given = change.action === "delete" ? {} : change.inputs;
     const check = { run, steps, report, unknown: Object.keys(given).filter((name) => holdsUnknown(given[name])) };
     if (change.action === "create") await previewCreate(check, change.kind, change.inputs);

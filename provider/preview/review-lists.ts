@@ -1,3 +1,4 @@
+import { rowLog } from "../basics/diagnostics";
 import { type Log, prefixedLog } from "../basics/log";
 import { counted, shortList } from "../basics/text";
 import { withLogins } from "../inputs/controllers";
@@ -5,10 +6,10 @@ import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown, textOf } from "../model/bag";
 import { kindOf } from "../model/inputs";
 import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/manifest";
-import { partsOf } from "../model/owner";
+import { partsOf, urnIn } from "../model/owner";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
-import { resourceName } from "../state/outputs";
+import { rowOf } from "../state/outputs";
 import { compareGroups, type Departure, formerOwners, type GroupChange, separateControllers } from "./departures";
 import { changeOfVoters, REMOVAL_OF_LOST, removalOf, RETAINED } from "./effects";
 import type { PlannedChange } from "./planned-change";
@@ -55,7 +56,7 @@ export class ListReview {
     private warnOfRename(host: string): void {
         const [former, inputs] = [this.former.get(host), this.created.get(host)];
         if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;
-        prefixedLog(resourceName(inputs)).line(
+        rowLog(rowOf(inputs), "info").line(
             `warning: ${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
             "quiet",
@@ -180,7 +181,8 @@ export function listedIn(node: Bag): string[] {
     return Array.isArray(controllers) ? controllers.map((one) => textOf(bagOf(one)["host"])) : [];
 }
 
-function logOf({ prefix, isComponent }: DeclaredGroup): Log {
-    const { name } = partsOf(prefix);
-    return prefixedLog(isComponent === true ? name.slice(0, -1) : name);
+function logOf({ prefix, kind, isComponent }: DeclaredGroup): Log {
+    if (isComponent !== true) return rowLog(rowOf({ owner: prefix, role: kind }), "info");
+    const { stack, parents, name } = partsOf(prefix.slice(0, -1));
+    return rowLog({ name, urn: urnIn(stack, parents, name) }, "info");
 }

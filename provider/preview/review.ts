@@ -1,7 +1,8 @@
 /** Explains and judges the changes that the engine plans, from `check` and `diff`. It runs in previews and in updates. */
 import { isDeepStrictEqual } from "node:util";
+import { rowLog } from "../basics/diagnostics";
 import { InputError } from "../basics/errors";
-import { type Log, prefixedLog } from "../basics/log";
+import type { Log } from "../basics/log";
 import { normalAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeKind } from "../model/inputs";
@@ -11,7 +12,7 @@ import { keyOf, namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
 import { isLater } from "../state/migrations";
-import { type NodeOutputs, resourceName } from "../state/outputs";
+import { type NodeOutputs, rowOf } from "../state/outputs";
 import {
     effectOfReplacement,
     effectOfUpdate,
@@ -66,10 +67,11 @@ class Review {
         }
     }
 
-    /** Adds the effect to the line that `diff` logs, except at the end of a refresh, which changes nothing. */
+    /** Adds the effect to the line that `diff` logs. A refresh changes nothing, so it only reports. */
     explainer(olds: Bag, news: Bag): Explain | undefined {
         const isCascade = this.intentOf(news) === undefined;
-        if (isLater(olds) || (isCascade && !holdsUnknown(news))) return undefined;
+        if (isCascade && !holdsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
+        if (isLater(olds)) return undefined;
         const old = olds as unknown as NodeOutputs;
         return (line, result) => {
             if (result.replaces.length > 0) {
@@ -212,5 +214,5 @@ function isLive(): boolean {
 }
 
 function logOf(inputs: Bag): Log {
-    return prefixedLog(resourceName(inputs));
+    return rowLog(rowOf(inputs), "info");
 }

@@ -24,6 +24,8 @@ interface PrefetchedBinary {
 export class Run {
     /** The user has pressed Ctrl-C. */
     isCancelled = false;
+    /** By `nodeKey`: when the node last stopped waiting for others, on the clock of `performance.now()`. */
+    readonly turnStarts = new Map<string, number>();
     readonly controllers = new KnownControllers();
     /**
      * The ownership tokens of the resources that this process has seen or created. A delete leaves a host alone that has one of them,

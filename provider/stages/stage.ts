@@ -155,6 +155,7 @@ async function logged<E extends End>(
     const elapsed = (): string => `${((performance.now() - started) / 1000).toFixed(1)} s`;
     const progress = { isLogged: false };
     const progressLog: Log = {
+        ...log,
         line: (text) => {
             progress.isLogged = true;
             log.line(text);

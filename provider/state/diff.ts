@@ -1,16 +1,17 @@
 import { isDeepStrictEqual } from "node:util";
+import { rowLog } from "../basics/diagnostics";
 import { normalAddress } from "../model/addresses";
 import { sameFlags } from "../model/flags";
 import { kindOf } from "../model/inputs";
 import { STORED_MANIFEST } from "../model/manifest";
-import { prefixedLog, silentLog, type Log } from "../basics/log";
+import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type Effect, NODE_FIELDS } from "../inputs/schema";
 import { withTodaysDefaults, withTodaysOwner } from "./earlier-defaults";
 import { isLater, migrated, migratedOutputs, schemaVersionOf } from "./migrations";
 import { type Bag, bagOf, holdsUnknown, isBag, textOf, UNKNOWN } from "../model/bag";
-import { inputsOf, resourceName } from "./outputs";
+import { inputsOf, rowOf } from "./outputs";
 
 export interface DiffResult {
     readonly changes: boolean;
@@ -24,7 +25,7 @@ export interface Difference extends DiffResult {
 }
 
 /** Completes the line that announces a change; undefined suppresses it. */
-export type Explain = (line: string, result: DiffResult) => string | undefined;
+export type Explain = (line: string, result: DiffResult, reason: string) => string | undefined;
 
 const NOTHING: DiffResult = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: false };
@@ -37,7 +38,7 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) 
     try {
         const { reason, ...result } = difference(olds, news);
         const what = result.replaces.length > 0 ? "replaced" : "updated";
-        const line = reason === undefined ? undefined : explain(`will be ${what}: ${reason}`, result);
+        const line = reason === undefined ? undefined : explain(`will be ${what}: ${reason}`, result, reason);
         if (line !== undefined) (log ?? logOf(news)).line(line);
         return result;
     } catch {
@@ -231,5 +232,5 @@ function pathsBetween(property: string, before: unknown, after: unknown): string
 }
 
 function logOf(bag: Bag): Log {
-    return isBag(bag) ? prefixedLog(resourceName(bag)) : silentLog;
+    return isBag(bag) ? rowLog(rowOf(bag), "info") : silentLog;
 }

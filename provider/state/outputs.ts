@@ -1,10 +1,11 @@
+import type { Row } from "../basics/diagnostics";
 import type { FoundOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
 import { type GivenInputs, kindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
 import { SCHEMA_VERSION } from "./migrations";
 import { type Bag, holds } from "../model/bag";
-import { partsOf } from "../model/owner";
+import { partsOf, urnOf } from "../model/owner";
 import type { Lifecycle } from "../model/intent";
 
 export type { FoundOutputs, NodeStatus } from "../model/outputs";
@@ -45,6 +46,16 @@ export function encodeOutputs(outs: object): Record<string, unknown> {
 export function resourceName({ owner, host }: { readonly owner?: unknown; readonly host?: unknown }): string {
     const name = typeof owner === "string" ? partsOf(owner).name : "";
     return name === "" && typeof host === "string" ? host : name;
+}
+
+/** Where Pulumi shows a node's messages. */
+export function rowOf(node: { readonly owner?: unknown; readonly host?: unknown; readonly role?: unknown }): Row {
+    const { owner, role } = node;
+    const kind = role === "worker" ? role : "controller";
+    return {
+        name: resourceName(node),
+        urn: typeof owner === "string" && owner !== "" ? urnOf(owner, kind) : undefined,
+    };
 }
 
 /** What `create` and `update` throw when they leave something behind: Pulumi keeps the resource in state. */

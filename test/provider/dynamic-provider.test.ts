@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { before } from "mocha";
 import { UNKNOWN } from "../../provider/model/bag";
 import { CallError, DynamicProvider, type Properties } from "../world/support/dynamic-provider";
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
@@ -65,7 +66,7 @@ describe("the dynamic-provider process", () => {
         const another = await DynamicProvider.start();
         const { changes } = await another.diff(olds, withText(checked())).finally(() => another.stop());
         assert.equal(changes, "some");
-        assert.deepEqual(another.output, ["n: will be updated: k0scontroller is stopped"]);
+        assert.deepEqual(another.output, ["n: drift: k0scontroller is stopped"]);
     });
 
     it("loads neither SSH, Kubernetes nor etcd for check and diff", async () => {

@@ -81,9 +81,10 @@ function belowMinimum(removal: MemberRemoval): Permission | undefined {
     const than = `would be left, fewer than cluster.minControllers (${minControllers})`;
     if (voters - 1 < minControllers) {
         const advice =
-            "Add another controller first, or lower `cluster.minControllers`. For a host that was deleted from an MkeControlPlane, " +
+            'To destroy an MkeControlPlane, first apply `onDestroy: "reset"` with `pulumi up`. ' +
+            "To keep the cluster, add another controller first, or lower `cluster.minControllers`. For a host that was deleted from an MkeControlPlane, " +
             "run `pulumi up` without `--target`. Otherwise the stored limit applies: run `pulumi up` with the lower limit while the " +
-            'resource is still in the program (to destroy an MkeControlPlane, with `onDestroy: "reset"`).';
+            "resource is still in the program.";
         return limit(`${counted(voters - 1, "controller")} ${than}`, advice);
     }
     const left = healthy - (targetHealthy ? 1 : 0);

@@ -3,14 +3,15 @@ import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
+import { rowLog } from "../../basics/diagnostics";
 import { ConnectionError, HostKeyError } from "../../basics/errors";
-import { type Log, prefixedLog } from "../../basics/log";
+import type { Log } from "../../basics/log";
 import { tellingProgress } from "../../basics/progress";
 import { inputsOnHost } from "../../decide/host/layout";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { type Machine, newProgress } from "../../stages/operation";
-import { resourceName } from "../../state/outputs";
+import { rowOf } from "../../state/outputs";
 import { expectedPaths, followLayout, probePaths, type Target } from "./layout";
 
 /** A refresh does not wait for a host that is down, as a create waits for one that boots. */
@@ -56,7 +57,7 @@ export function machineOn(target: HostView, inputs: NodeInputs, hostFacts: HostF
 }
 
 export function logOf(inputs: NodeInputs): Log {
-    return prefixedLog(resourceName(inputs));
+    return rowLog(rowOf(inputs), "status");
 }
 
 /** A host with another key has responded, so it does not count as unreachable (safety.md 4). */

@@ -1,5 +1,5 @@
 /** What the first controller at a new version does for the whole cluster, whether it is upgraded or joins. */
-import { prefixedLog } from "../../basics/log";
+import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";
 import { pendingUpgrade, type Skipped } from "../../decide/plans/dependents";
 import { refuseLateRemovals } from "../../decide/plans/late-removals";
@@ -10,7 +10,7 @@ import { bundlesOf } from "../../model/image-bundles";
 import type { DeclaredDependent } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
-import { resourceName } from "../../state/outputs";
+import { rowOf } from "../../state/outputs";
 import { checkedDependents, inputsOfDependent, openDependent } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import type { Session } from "../reconcile/session";
@@ -52,7 +52,7 @@ async function dependentUpgrades(session: Session): Promise<DependentUpgrade[]> 
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
         const upgrade = await queue.run(() => upgradeOf(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
-        const log = prefixedLog(resourceName({ owner: dependent.owner }));
+        const log = rowLog(rowOf({ owner: dependent.owner, role: "worker" }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);
         if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.line(BUNDLES_ARE_LATE, "quiet");

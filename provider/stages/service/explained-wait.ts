@@ -14,6 +14,8 @@ const EVIDENCE_TIMEOUT = 5000;
 /** A kubelet that cannot reach the API logs dozens of lines between two attempts to start a pod. */
 const LOG_LINES = 400;
 const DETAILS_SHOWN = 8;
+/** Milliseconds. A healthy k0s logs errors while it starts, so none is quoted earlier. */
+const USUAL_WAIT = 120_000;
 
 export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"> {
     /** The sentence that ends the advice for a recognised cause. Default: to run `pulumi up` again. */
@@ -57,8 +59,9 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
             ...explanation(),
         });
     };
+    const started = performance.now();
     const report = (seen: string): void => {
-        const last = cause?.details.at(-1);
+        const last = performance.now() - started < USUAL_WAIT ? undefined : cause?.details.at(-1);
         deadline.tell(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
     };
     try {

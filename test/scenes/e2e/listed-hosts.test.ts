@@ -131,7 +131,7 @@ describeEngine("a preview", (start) => {
         const said = await outputOf(scene, () => engine.preview(programOf(scene, { controllers: ["c1"] })));
         assert.match(
             said,
-            /cp: no longer listed: 10\.77\.0\.12, 10\.77\.0\.13 will be drained, removed from etcd and ERASED/,
+            /cp: warning: no longer listed: 10\.77\.0\.12, 10\.77\.0\.13 will be drained, removed from etcd and ERASED/,
         );
         assert.match(said, /cp: 3 → 1 controllers; etcd's fault tolerance 1 → 0/);
         assert.match(said, /worker: warning: the whole pool \(2 workers\) goes: 10\.77\.0\.14, 10\.77\.0\.15/);

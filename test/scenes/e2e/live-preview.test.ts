@@ -5,6 +5,7 @@ import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi
 import { parse } from "yaml";
 import { addDatabase, writesSince } from "../../preview/live-scene";
 import { K0S_VERSION } from "../../world/sim";
+import { messagesIn } from "../../world/support/messages";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { textOf } from "../examples/example";
@@ -25,7 +26,7 @@ async function previewLive({ sim, engine }: Scene, program: PulumiFn): Promise<s
     const [events, lines] = [sim.events.length, engine.output.length];
     try {
         await withEnvironment(LIVE, () => engine.preview(program));
-        return engine.output.slice(lines).join("");
+        return messagesIn(engine.output.slice(lines).join(""));
     } finally {
         assert.deepEqual(writesSince(sim, events), []);
     }

@@ -40,7 +40,7 @@ describeEngine(
                 .slice(firstLeave)
                 .filter(({ kind, what }) => kind === "node" && /^w.* deleted$/.test(what));
             assert.deepEqual(later, [], "no controller leaves before the workers are gone");
-            assert.match(engine.output.join(""), /c\d: waiting for this run's operations on w\d+/);
+            assert.match(engine.output.join(""), /c\d .*waiting for this run's operations on w\d+/);
             assert.deepEqual(await engine.refresh(), { same: 2 });
 
             await engine.up(program([left], [], { onLastController: "reset" }));
@@ -77,7 +77,7 @@ describeEngine(
             // By hand, as `kubectl delete node` does; its kubelet does not register again.
             sim.cluster.store.delete(RESOURCES.nodes, "w1");
             await engine.destroy();
-            assert.match(engine.output.join(""), /w1: its cluster was destroyed: resetting the host only/);
+            assert.match(engine.output.join(""), /w1 .*its cluster was destroyed: resetting the host only/);
             for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.find(name)), []);
         });
     },

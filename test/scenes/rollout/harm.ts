@@ -84,6 +84,7 @@ export function isInterruption({ kind, what, values }: SimEvent): boolean {
 export function addSystemPods({ cluster }: Simulation): void {
     enableSandboxes(cluster);
     addDaemonSet(cluster, "kube-proxy");
+    addDaemonSet(cluster, "kube-router");
     addDaemonSet(cluster, "calico-node", "calico-system");
     for (const [name, { host }] of cluster.kubelets) syncSystemPods(cluster, host, name);
 }

@@ -64,7 +64,7 @@ const REFUSALS: readonly Obstacle[] = [
         inputs: { files: { "/etc/a.conf": { content: "ours" } } },
         prepare: ({ files }) => files.write("/etc/a.conf", "foreign"),
     },
-    { error: /unknown flag/, inputs: { installFlags: ["--no-such-flag"] } },
+    { error: /unknown flag/, inputs: { installFlags: ["--unknown"] } },
     {
         error: /neither .* needs-restarting/,
         inputs: { maintenance: { id: "1", reboot: "if-required" } },

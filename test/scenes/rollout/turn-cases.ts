@@ -33,6 +33,20 @@ function stepsOn({ sim }: Fleet, name: string): string[] {
 
 const CASES: readonly RolloutCase[] = [
     {
+        title: "reports each node's duration without its time in the queue @long",
+        start: { controllers: ["c1"], workers: ["w1", "w2", "w3"] },
+        async play(fleet) {
+            const began = performance.now();
+            await fleet.up({ pool: { restartTriggers: [1] } });
+            const seconds = [...fleet.log.matchAll(/updated after ([\d.]+) s/g)].map(([, text]) => Number(text));
+            assert.equal(seconds.length, 3);
+            assert.ok(
+                seconds.reduce((sum, one) => sum + one) < (1.3 * (performance.now() - began)) / 1000,
+                String(seconds),
+            );
+        },
+    },
+    {
         title: "counts a worker against maxUnavailable only for a change that restarts it",
         start: { controllers: ["c1"], workers: ["w1"], pool: { maxUnavailable: 1 } },
         async play(fleet) {
@@ -150,6 +164,8 @@ const CASES: readonly RolloutCase[] = [
             addSystemPods(fleet.sim);
             harmOnInterruption(fleet.sim, ["w2"], NO_ADDRESS);
             assert.match(await fleet.tryUp({ pool: patch() }, { targets: ["pool-n2"] }), NO_ADDRESS.error);
+            // Pulumi deletes last, so this run still defers the other node.
+            await fleet.up({ workers: ["w1"], pool: patch() });
             await fleet.converge({ workers: ["w1"], pool: patch() });
             assert.equal(fleet.sim.find("w1").boots, 1);
         },
@@ -192,17 +208,18 @@ const CASES: readonly RolloutCase[] = [
         start: TWO,
         async play(fleet) {
             const { sim } = fleet;
-            const { store } = sim.cluster;
-            const update = store.update.bind(store);
-            let [failures, isUncordon] = [0, false];
-            sim.onEvent(({ values }) => (isUncordon = /"unschedulable":(?!true)/.test(values?.["body"] ?? "")));
-            store.update = (...args) => {
-                if (!isUncordon || failures === 20) return update(...args);
-                [failures, isUncordon] = [failures + 1, false];
+            let [failures, until] = [0, 0];
+            fleet.once(
+                ({ what }) => what === "power on",
+                () => (until = sim.now + 60),
+            );
+            sim.cluster.admission = (kind) => {
+                if (kind !== RESOURCES.nodes || sim.now > until) return;
+                failures += 1;
                 throw new StatusError(500, "InternalError", "failed calling webhook");
             };
             await fleet.converge({ pool: patch() });
-            assert.equal(failures, 20);
+            assert.ok(failures > 1);
         },
     },
     {

@@ -8,7 +8,7 @@ import { c1, c2, cutOff, on, reconnect } from "./machines";
 describeOnOwnLab("a controller that reaches no other one's etcd while it joins", { controllers: [c1, c2] }, (lab) => {
     it("founds no cluster of its own, also after a restart, and joins once the way is open", async () => {
         const refusal = lab().refusalOf({ controllers: [c2] });
-        while (!lab().said.includes("c2: staging k0s")) await new Promise((done) => setTimeout(done, 100));
+        while (!/ c2 .*staging k0s/.test(lab().said)) await new Promise((done) => setTimeout(done, 100));
         await cutOff(c2, 2380);
         assert.match(await refusal, /etcd began to join here and never did/);
         await reconnect(c2);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
+import { messagesIn } from "../support/messages";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
@@ -24,7 +25,7 @@ describeOnDefaultCluster("a default cluster serves its clients", [c1, c2, c3], (
         cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release };
         await addMachine(w2);
         await up("the bootstrap");
-        console.log(`lab: the bootstrap logged ${/(\d+) messages/.exec(lab().said)?.[1]} lines`);
+        console.log(`lab: the bootstrap logged ${messagesIn(lab().said).trim().split("\n").length} lines`);
         await assertCluster(cluster);
         clients = await Clients.start(c1, cluster.workers);
         await clients.assertServed(cluster.controllers);

@@ -64,7 +64,7 @@ describeOnLab("nodes of a real cluster", (lab) => {
         assert.ok(Math.min(...ready) >= BUDGET, `fewer than ${BUDGET} replicas were ready`);
         await assertCluster({ controllers: [c1, c2, c3], blank: [w1] });
         assert.equal(await on(w1, "ls -d /opt/lab 2>/dev/null; true"), "");
-        const evicted = new RegExp(`w1: draining … ${onWorker.length} pods evicted`);
+        const evicted = new RegExp(`w1 .*draining … ${onWorker.length} pods evicted`);
         assert.match(lab().said.slice(printed), evicted, "the DaemonSet's pod is none of them");
     });
 });

@@ -126,7 +126,7 @@ function taintsOf({ name }: Machine): Promise<string> {
 
 /** Where a controller's restart begins and is over, in what was printed. */
 function restartOf(said: string, name: string): { readonly begin: number; readonly end: number } | undefined {
-    const begin = said.indexOf(`${name}: restarting k0s …`);
-    const end = said.indexOf(`${name}: waiting for the Node … `, begin);
+    const begin = said.search(` ${name} .*restarting k0s …`);
+    const end = begin + said.slice(begin).search(` ${name} .*waiting for the Node … `);
     return begin < 0 || end < 0 ? undefined : { begin, end };
 }

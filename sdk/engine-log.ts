@@ -1,0 +1,62 @@
+/** A client of the engine's `Log` call. The SDK gives dynamic providers none. */
+import { createRequire } from "node:module";
+import type * as Services from "@pulumi/pulumi/proto/engine_grpc_pb";
+import type * as Messages from "@pulumi/pulumi/proto/engine_pb";
+import type { Diagnostic, DiagnosticSink } from "../provider/basics/diagnostics";
+
+const TIMEOUT = 10_000;
+
+type Send = (diagnostic: Diagnostic) => Promise<void>;
+
+interface Grpc {
+    readonly credentials: { createInsecure(): ConstructorParameters<typeof Services.EngineClient>[1] };
+    readonly Metadata: new () => Parameters<Services.EngineClient["log"]>[1];
+}
+
+/** Delivers diagnostics in order. After the first failure, all of them fall back. */
+export class EngineLog {
+    private pending = Promise.resolve();
+    private client: Send | undefined;
+    private hasFailed = false;
+
+    /** `host`: the SDK's script that runs this process. Its copies of gRPC and the protocol are loaded already. */
+    constructor(
+        private readonly address: string,
+        private readonly host: string,
+    ) {}
+
+    readonly send: DiagnosticSink = (diagnostic, fallBack) => {
+        this.pending = this.pending.then(async () => {
+            try {
+                if (!this.hasFailed) return await (this.client ??= this.connect())(diagnostic);
+            } catch {
+                this.hasFailed = true;
+            }
+            fallBack();
+        });
+    };
+
+    flush(): Promise<void> {
+        return this.pending;
+    }
+
+    private connect(): Send {
+        const load = createRequire(require.resolve(this.host));
+        const { credentials, Metadata } = load("@grpc/grpc-js") as Grpc;
+        const { EngineClient } = load("../../proto/engine_grpc_pb") as typeof Services;
+        const { LogRequest, LogSeverity } = load("../../proto/engine_pb") as typeof Messages;
+        const engine = new EngineClient(this.address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
+        return ({ urn, severity, message }) => {
+            const request = new LogRequest()
+                .setUrn(urn)
+                .setMessage(message)
+                .setEphemeral(severity === "status")
+                .setSeverity(severity === "warning" ? LogSeverity.WARNING : LogSeverity.INFO);
+            return new Promise((resolve, reject) => {
+                engine.log(request, new Metadata(), { deadline: Date.now() + TIMEOUT }, (error) =>
+                    error ? reject(error) : resolve(),
+                );
+            });
+        };
+    }
+}
