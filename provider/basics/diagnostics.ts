@@ -39,8 +39,10 @@ export function rowLog({ name, urn }: Row, ordinary: "status" | "info"): Log {
             const isWarning = WARNING_LABEL.test(text) || DESTRUCTIVE.test(text);
             if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !DESTRUCTIVE.test(text)) return;
             const otherwise = from === "quiet" || level === "debug" ? "info" : ordinary;
-            const message = printable(text.replace(WARNING_LABEL, ""));
-            send({ urn, severity: isWarning ? "warning" : otherwise, message }, () => plain.line(text, from));
+            const severity = isWarning ? "warning" : otherwise;
+            // With `--diff`, Pulumi prints messages without their resources.
+            const message = printable((severity === "status" ? "" : `${name}: `) + text.replace(WARNING_LABEL, ""));
+            send({ urn, severity, message }, () => plain.line(text, from));
         },
         status(text) {
             if (level === "normal") send({ urn, severity: "status", message: printable(text) }, () => undefined);

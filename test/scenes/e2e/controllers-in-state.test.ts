@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type ClusterArgs, type ConnectionArgs, MkeWorkerNode } from "pulumi-mke";
-import { messagesIn } from "../../world/support/messages";
 import { describeEngine, type Scene } from "./scene";
 
 /** Twice among the inputs and twice among the outputs: for the node, and for all controllers. */
@@ -29,7 +28,7 @@ describeEngine("the state of a node with several controllers", (start) => {
         assert.deepEqual((await engine.outputs())["controllers"], { value: hosts, secret: false });
 
         assert.equal((await engine.outputsOf("w1"))["origin"], "joined");
-        assert.match(messagesIn(engine.output.join("")), /w1: joined after/);
+        assert.match(engine.output.join(""), /w1: joined after/);
 
         // Other ways to say the same, with the login of each controller or with that of the node.
         const each = hosts.map((host) => ({ host, connection }));

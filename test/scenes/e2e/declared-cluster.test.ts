@@ -171,7 +171,7 @@ describeEngine(
             assert.deepEqual([nodeNames(scene, 0), nodeNames(scene, 1)], [["c1"], ["c2", "w1"]]);
 
             const said = await outputOf(scene, () => engine.up(twoClusters(scene, ["green"], advised)));
-            assert.match(said, /blue: warning: the whole control plane goes/);
+            assert.match(said, /warning: blue: the whole control plane goes/);
             assert.deepEqual(installed(scene), ["c2", "w1"]);
         });
 

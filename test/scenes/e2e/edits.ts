@@ -3,7 +3,6 @@ import type { ComponentResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import { messagesIn } from "../../world/support/messages";
 import type { Scene } from "./scene";
 
 type Names = readonly string[] | Readonly<Record<string, string>>;
@@ -61,7 +60,7 @@ export async function adopt(scene: Scene, edit: Edit): Promise<void> {
 export async function outputOf({ engine }: Scene, command: () => Promise<unknown>): Promise<string> {
     const since = engine.output.length;
     await command();
-    return messagesIn(engine.output.slice(since).join("")).replace(/\s+/g, " ");
+    return engine.output.slice(since).join("").replace(/\s+/g, " ");
 }
 
 export function refusalOf(scene: Scene, command: () => Promise<unknown>): Promise<string> {

@@ -15,7 +15,7 @@ describeEngine("a slip in a worker pool", (start) => {
         const since = scene.sim.events.length;
         const renamed = { ...edit, poolName: "general" };
         const said = await refusalOf(scene, () => scene.engine.up(programOf(scene, renamed), CONTINUE));
-        assert.match(said, /warning: 10\.77\.0\.12 was last declared as "worker-10\.77\.0\.12"/);
+        assert.match(said, /warning: \S+ 10\.77\.0\.12 was last declared as "worker-10\.77\.0\.12"/);
         assert.match(said, /the program still lists this host, as the worker "general-10\.77\.0\.12".*#still-declared/);
         assert.deepEqual(writesIn(scene.sim, since), []);
 
@@ -131,10 +131,10 @@ describeEngine("a preview", (start) => {
         const said = await outputOf(scene, () => engine.preview(programOf(scene, { controllers: ["c1"] })));
         assert.match(
             said,
-            /cp: warning: no longer listed: 10\.77\.0\.12, 10\.77\.0\.13 will be drained, removed from etcd and ERASED/,
+            /cp: no longer listed: 10\.77\.0\.12, 10\.77\.0\.13 will be drained, removed from etcd and ERASED/,
         );
         assert.match(said, /cp: 3 → 1 controllers; etcd's fault tolerance 1 → 0/);
-        assert.match(said, /worker: warning: the whole pool \(2 workers\) goes: 10\.77\.0\.14, 10\.77\.0\.15/);
+        assert.match(said, /warning: worker: the whole pool \(2 workers\) goes: 10\.77\.0\.14, 10\.77\.0\.15/);
 
         const newRole = programOf(scene, { ...edit, plane: { role: "controller" } });
         assert.match(

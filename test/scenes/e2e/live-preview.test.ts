@@ -5,7 +5,6 @@ import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi
 import { parse } from "yaml";
 import { addDatabase, writesSince } from "../../preview/live-scene";
 import { K0S_VERSION } from "../../world/sim";
-import { messagesIn } from "../../world/support/messages";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { textOf } from "../examples/example";
@@ -26,7 +25,7 @@ async function previewLive({ sim, engine }: Scene, program: PulumiFn): Promise<s
     const [events, lines] = [sim.events.length, engine.output.length];
     try {
         await withEnvironment(LIVE, () => engine.preview(program));
-        return messagesIn(engine.output.slice(lines).join(""));
+        return engine.output.slice(lines).join("");
     } finally {
         assert.deepEqual(writesSince(sim, events), []);
     }
@@ -90,7 +89,7 @@ describeEngine("a live preview through the engine", (start) => {
         addDatabase(sim, "w2", 2);
         const shrinking = await previewLive(scene, components(scene, { a: "c1", b: "c2" }, ["w1"], settings));
         assert.match(shrinking, /pool-w2: live: the removal of \S+ is permitted/);
-        assert.match(shrinking, /pool-w2: warning: the drain of Node w2 would be held/);
+        assert.match(shrinking, /warning: pool-w2: the drain of Node w2 would be held/);
     });
 
     it("predicts an upgrade with a new worker, and a controller that takes another's place @long", async () => {

@@ -38,8 +38,8 @@ export const worker = w1.nodeName;
 // Shared by all tests below, so that the test that needs the language host cannot go stale while it is skipped.
 const UNKNOWN_INPUT = /'drains' does not exist in type 'MkeWorkerNodeArgs'/;
 const JOINED = /w1 .*waiting for the Node … w1 is Ready after [\d.]+ s/;
-const RELABELLED = /w1 .*will be updated: labels\.zone changed/;
-const REPAIRED = /w1 .*will be updated: k0sworker is not running; labels\.zone changed/;
+const RELABELLED = /w1: will be updated: labels\.zone changed/;
+const REPAIRED = /w1: will be updated: k0sworker is not running; labels\.zone changed/;
 
 describe("a program with a misspelled input", () => {
     it("is rejected by the compiler", () => {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
-import { messagesIn } from "../../world/support/messages";
 import { describeEngine, type Scene, writesIn } from "./scene";
 
 /** A fingerprint of no host here. */
@@ -22,17 +21,14 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         assert.deepEqual(writesIn(sim, began), []);
         assert.equal(memberId(scene), dead);
         await engine.up(nodes, { refresh: true });
-        assert.match(
-            messagesIn(engine.output.join("")),
-            new RegExp(`c3: warning: will be updated: rebuild: ${OTHER_MACHINE}`),
-        );
+        assert.match(engine.output.join(""), new RegExp(`c3: will be updated: rebuild: ${OTHER_MACHINE}`));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
         assert.notEqual(memberId(scene), dead);
         const sizes = sim.events.slice(began).filter(({ kind, what }) => kind === "etcd" && what.includes("removed"));
         assert.equal(sizes.length, 1);
         const { status, origin } = await engine.outputsOf("c3");
         assert.deepEqual([status, origin], ["ready", "rebuilt"]);
-        assert.match(messagesIn(engine.output.join("")), /c3: rebuilt after/);
+        assert.match(engine.output.join(""), /c3: rebuilt after/);
         assert.deepEqual(await engine.refresh(), { same: 3 });
     });
 

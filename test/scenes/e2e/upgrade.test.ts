@@ -3,7 +3,6 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
-import { messagesIn } from "../../world/support/messages";
 import {
     isRestart,
     NEXT_PATCH,
@@ -60,7 +59,7 @@ describeEngine("a rolling upgrade of components", (start) => {
         await assert.rejects(engine.up(withPool(NEXT_PATCH)), /pool-early: cannot be upgraded: .*renamed to other/);
         sim.find("w1").hostName = "w1";
         assert.deepEqual(sim.events.filter(isRestart), []);
-        assert.match(messagesIn(engine.output.join("")), /pool-late: warning: not checked before the controllers/);
+        assert.match(engine.output.join(""), /warning: pool-late: not checked before the controllers/);
 
         await engine.up(withPool(NEXT_PATCH));
         assert.deepEqual(sim.hosts.map(runningVersion), Array<string>(5).fill(NEXT_PATCH));

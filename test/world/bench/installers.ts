@@ -10,7 +10,6 @@ import type { Release } from "../lab/default-cluster";
 import type { K0sBinary, Layout } from "../lab/from-blank";
 import { GATEWAY, LAB_DIR, type Machine, on, send, startFirstController, WORKER_FLAGS } from "../lab/machines";
 import type { Engine } from "../support/engine";
-import { messagesIn } from "../support/messages";
 import type { BenchCluster } from "./clusters";
 import { stageTable } from "./stages";
 
@@ -26,7 +25,7 @@ export function withPulumi({ program }: BenchCluster, engine: Engine): Installer
     const up = async (release: Release): Promise<void> => {
         const before = engine.output.length;
         await engine.up(program(release));
-        const table = stageTable(messagesIn(engine.output.slice(before).join("")));
+        const table = stageTable(engine.output.slice(before).join(""));
         console.log(`Seconds in each stage, to ${release.k0s.version}:\n${table}\n`);
     };
     return { name: "pulumi up", bootstrap: up, upgrade: up };

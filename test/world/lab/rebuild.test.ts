@@ -25,7 +25,7 @@ describeOnLab("a machine made anew on the address of a real controller", (lab) =
 
         const printed = lab().said.length;
         const after = await watchingAll(() => lab().up(WANTED, { refresh: true }));
-        assert.match(lab().said.slice(printed), new RegExp(`c3 .*will be updated: rebuild: ${OTHER_MACHINE}`));
+        assert.match(lab().said.slice(printed), new RegExp(`c3: will be updated: rebuild: ${OTHER_MACHINE}`));
         assert.deepEqual(after.voters, [3, 2, 3]);
         assert.deepEqual([...new Set([...without.clusterIds, ...after.clusterIds])].length, 1);
         assert.notEqual(await memberOf(c3), dead);
