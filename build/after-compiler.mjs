@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bundle } from "./bundle.mjs";
+import { pluginSchema } from "./plugin-schema.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const target = process.argv[2] ?? join(root, "dist");
@@ -27,5 +28,7 @@ await bundle(root, target);
 const { hostsSchema } = createRequire(import.meta.url)(join(target, "provider/hosts-file/index.js"));
 update(join(target, "hosts.schema.json"), JSON.stringify(hostsSchema()));
 
+update(join(target, "sdk/plugin/schema.json"), JSON.stringify(pluginSchema(root, target)));
+
 // npm makes the command line executable only where it installs the package.
-chmodSync(join(target, "cli/main.js"), 0o755);
+for (const program of ["cli/main.js", "sdk/plugin/main.js"]) chmodSync(join(target, program), 0o755);

@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
 import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
 import { counted, printable } from "../provider/basics/text";
-import { UNTESTED_ON_MKE } from "../provider/decide/plans/plan-restore";
 import { incompleteVersion } from "../provider/model/k0s-version";
 import { PRESERVE_DIRECTORY } from "../provider/model/own-entries";
+import { UNTESTED_ON_MKE } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
 import { PASSPHRASE } from "./backup";
 import type { Command } from "./program";

@@ -40,9 +40,19 @@ export interface Lineage {
     readonly protect: boolean | undefined;
 }
 
+const remoteTypes = new WeakMap<pulumi.Resource, readonly string[]>();
+
+/** A parent in another process has an empty type. Call before declaring its children, whose owners contain its real types. */
+export async function learnRemoteParent(parent: pulumi.Resource): Promise<void> {
+    const [, , types = ""] = ((await internalsOf(parent.urn).promise()) ?? "").split("::");
+    remoteTypes.set(parent, types === sdk.runtime.rootPulumiStackTypeName ? [] : types.split("$"));
+}
+
 /** The URN has the types too, but as an output: with its parent's, a resource would wait for all of that parent's children. */
 export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     if (resource === undefined) return { types: [], protect: undefined };
+    const remote = remoteTypes.get(resource);
+    if (remote !== undefined) return { types: remote, protect: undefined };
     const { __pulumiType: type } = requireMembers<ResourceInternals>(resource, ["__pulumiType"]);
     if (type === sdk.runtime.rootPulumiStackTypeName) return { types: [], protect: undefined };
     const { __parentResource: parent, __protect: protect } = requireMembers<ResourceInternals>(resource, ["__protect"]);

@@ -4,9 +4,7 @@ import { servedCertificate } from "../adapters/host/serves-tls";
 import { externalServerOf, type HostPort } from "../adapters/k0s/api-address";
 import { Deadline } from "../basics/deadline";
 import { optional } from "../basics/optional";
-import { controllerAddresses } from "../decide/plans/stranded";
-import type { Responders } from "../decide/state/external-address";
-import { withPort } from "../model/addresses";
+import { controllerAddresses, type Responders, withPort } from "../model/addresses";
 import type { ClusterFacts, Member } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 

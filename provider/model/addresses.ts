@@ -1,4 +1,4 @@
-import type { Member } from "./cluster";
+import type { ClusterFacts, Member } from "./cluster";
 
 /** The address at which a host was reached, and the addresses of its interfaces. */
 interface Addressed {
@@ -79,3 +79,17 @@ function withoutLinkLocal(addresses: readonly string[]): string[] {
 export function memberAt(members: readonly Member[], address: string): Member | undefined {
     return members.find(({ peerHosts }) => shareAddress(peerHosts, [address]));
 }
+
+/** The addresses at which these members' API servers may listen. A ControlNode has its controller's `spec.api.address`. */
+export function controllerAddresses({ members, controlNodes, nodes, helper }: ClusterFacts, among = members): string[] {
+    return among.flatMap(({ id, name, peerHosts }) => [
+        ...peerHosts,
+        ...(id === helper.memberId ? helper.addresses : []),
+        ...[...controlNodes, ...nodes]
+            .filter((object) => object.name === name || shareAddress(object.addresses, peerHosts))
+            .flatMap(({ addresses }) => addresses),
+    ]);
+}
+
+/** For each host that connected to the external address, the IDs of the members whose API servers responded. */
+export type Responders = readonly (readonly bigint[])[];

@@ -30,3 +30,7 @@ export function otherClusterError(
 /** For a host that moves between two resources, which happens if `hosts` is keyed by position. */
 export const KEEP_KEYS =
     'Keep each host under its previous key, or set `adopt: "takeOver"` for one `pulumi up` to move the running nodes.';
+
+export const UNTESTED_ON_MKE =
+    "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
+    "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";

@@ -3,6 +3,8 @@ import type { NodeObject } from "./cluster";
 import { MAINTENANCE_ANNOTATION } from "./maintenance";
 import { UPGRADING_ANNOTATION } from "./upgrade";
 
+const RESTARTING_ANNOTATION = "pulumi-mke/restarting";
+
 /** `restart`: k0s may stop, while the pods keep running. `reboot`: the pods may stop too. */
 export type Disruption = "none" | "restart" | "reboot";
 
@@ -11,7 +13,7 @@ export const TURN_ANNOTATIONS = {
     upgrade: UPGRADING_ANNOTATION,
     maintenance: MAINTENANCE_ANNOTATION,
     /** Its value is the stack, because a restart holds back only the nodes of the same program. */
-    restart: "pulumi-mke/restarting",
+    restart: RESTARTING_ANNOTATION,
 } as const;
 
 export type Work = keyof typeof TURN_ANNOTATIONS;

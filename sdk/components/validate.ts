@@ -14,7 +14,7 @@ import {
     type Report,
     type Shape,
 } from "../../provider/inputs/shape";
-import { type Bag, isBag, isMissing } from "../../provider/model/bag";
+import { type Bag, bagOf, isBag, isMissing } from "../../provider/model/bag";
 import type { NodeKind } from "../../provider/model/inputs";
 import { whenKnown } from "../lift";
 import { ProgramError } from "../program-error";
@@ -115,9 +115,30 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     plain(object(fields, hints))(args, "", report);
     if (kind === "worker" && given["strategy"] === "in-place")
         plain(passes)(given["maxUnavailable"], "maxUnavailable", report);
+    requireNone(problems, name);
+    reportIgnored(given, IGNORED[kind].component, "", ignore);
+}
+
+/** For the component of other languages. Its parts check their own inputs. */
+export function validateCluster(name: string, args: unknown): void {
+    const problems: string[] = [];
+    const pools: Shape = (value, at, report) => {
+        for (const [key, pool] of Object.entries(bagOf(value))) plain(anObject)(pool, `${at}[${quote(key)}]`, report);
+        return anObject(value, at, report);
+    };
+    const fields: Fields = {
+        ...Object.fromEntries(["connection", "k0s", "upgrade"].map((shared) => [shared, { shape: passes }])),
+        controlPlane: { shape: plain(anObject), required: "is required" },
+        pools: { shape: plain(pools) },
+        exportKubeconfig: { shape: plain(bool) },
+    };
+    object(fields)(args, "", (property, reason) => problems.push(`\`${property}\` ${reason}`));
+    requireNone(problems, name);
+}
+
+function requireNone(problems: readonly string[], name: string): void {
     if (problems.length > 0)
         throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: ${problems.join("; ")}` });
-    reportIgnored(given, IGNORED[kind].component, "", ignore);
 }
 
 function hostsShape(kind: NodeKind, ignore: Report): Shape {

@@ -21,9 +21,9 @@ export function blocksOf(page: string, language: RegExp): readonly string[] {
     );
 }
 
-/** Programs in TypeScript. */
+/** Programs in TypeScript. An excerpt is compared with its example instead. */
 export function programsOf(page: string): readonly string[] {
-    return typescriptOf(page).filter((block) => !isUnitTest(block));
+    return typescriptOf(page).filter((block) => !isUnitTest(block) && !block.startsWith("// From examples/"));
 }
 
 /** Tests of such programs. */

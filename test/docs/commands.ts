@@ -144,6 +144,16 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
             cannot(MACHINES, e2e("killed", "engine.refresh({ clearPendingCreates: true })")),
         ],
     ],
+    "docs/guides/other-languages.md": Object.entries({
+        'npm install "git+$REPO"': "npm install",
+        "pulumi package add ./pulumi-resource-mke": "pulumi package add ./pulumi-resource-mke",
+        "pulumi config set --secret privateKey < ~/.ssh/id_ed25519": "pulumi config set --secret privateKey",
+        [`pulumi config set controllers '["10.0.1.10", "10.0.1.11", "10.0.1.12"]'`]: "pulumi config set controllers",
+        "pulumi up": "pulumi up",
+    }).map(([command, words]) => [
+        command,
+        cannot("it needs Pulumi's host for Python", { file: "test/scenes/package/python.test.ts", words }),
+    ]),
     "docs/guides/replacing-ec2-controllers.md": [
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("fixed-addresses", '"mke:ami": image'))],
         ["pulumi preview", cannot(MACHINES, e2e("life", "a preview in which nothing is known yet"))],

@@ -35,8 +35,12 @@ describe("examples", () => {
         assert.equal(textOf("ec2-mke", "balancer.ts"), textOf("ec2", "balancer.ts"));
     });
 
+    it("are what the Python guide shows", () => {
+        assert.deepEqual(blocksOf("docs/guides/other-languages.md", /^python$/), [textOf("python", "__main__.py")]);
+    });
+
     it("are what the EC2 guide shows", () => {
-        const compact = (text: string): string => text.replace(/[\s,]/g, "");
+        const compact = (text: string): string => text.replace(/^\/\/ From .*|[\s,]/g, "");
         const [excerpt] = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
         assert.ok(compact(textOf("ec2", "index.ts")).includes(compact(excerpt ?? assert.fail("it shows nothing"))));
     });

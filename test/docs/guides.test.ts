@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { describe, it } from "mocha";
-import { pages, programsOf } from "./blocks";
+import { blocksOf, pages, programsOf } from "./blocks";
 import { complaintsAbout } from "./compiler";
 
 describe("README and the guides", () => {
@@ -15,7 +15,7 @@ describe("README and the guides", () => {
     it("have at least one each", () => {
         const own = pages().filter((page) => page === "README.md" || page.startsWith("docs/guides/"));
         assert.deepEqual(
-            own.filter((page) => programsOf(page).length === 0),
+            own.filter((page) => programsOf(page).length + blocksOf(page, /^python$/).length === 0),
             [],
         );
     });

@@ -1,6 +1,7 @@
 /** Whether a backup may be restored on a host, and what that does to the other hosts (safety.md 33). */
 import { addressesOf, shareAddress } from "../../model/addresses";
 import { unsupportedVersion } from "../../model/k0s-version";
+import { UNTESTED_ON_MKE } from "../../model/refusals";
 import { isRestored } from "../../model/restore";
 import { refuseOtherDirectories, refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { nodeNameOf, peerAddressOf } from "../host/names";
@@ -111,10 +112,6 @@ function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
     if (!isResumed(situation) || !target.host.data.etcdDatabase) return "none";
     return isRestored(target.host, backup.clusterId) ? "serving" : "unpacked";
 }
-
-export const UNTESTED_ON_MKE =
-    "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
-    "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";
 
 function refuseBackup(
     { backup, k0sVersion, allowMke = false }: RestoreSituation,

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
-import { normalAddress, shareAddress } from "../../model/addresses";
+import { controllerAddresses, normalAddress, shareAddress } from "../../model/addresses";
 import { defined } from "../../basics/defined";
 import { API_SERVER_ANNOTATION } from "../host/names";
 
@@ -72,17 +72,6 @@ export function usesGoneController({ role, host, cluster, apiAccess = "controlle
         ...[...controlNodes, ...nodes.filter((node) => !isWorker(node, cluster))].flatMap(({ addresses }) => addresses),
     ];
     return !known.map(normalAddress).includes(server);
-}
-
-/** The addresses at which these members' API servers may listen. A ControlNode has its controller's `spec.api.address`. */
-export function controllerAddresses({ members, controlNodes, nodes, helper }: ClusterFacts, among = members): string[] {
-    return among.flatMap(({ id, name, peerHosts }) => [
-        ...peerHosts,
-        ...(id === helper.memberId ? helper.addresses : []),
-        ...[...controlNodes, ...nodes]
-            .filter((object) => object.name === name || shareAddress(object.addresses, peerHosts))
-            .flatMap(({ addresses }) => addresses),
-    ]);
 }
 
 /** The node-local load balancer of a worker that is a minor version behind never learns of new controllers. */

@@ -1,10 +1,8 @@
 /** What connections to `spec.api.externalAddress` show about the controllers behind it (safety.md 37). */
+import type { Responders } from "../../model/addresses";
 import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { Departures } from "../../model/manifest";
 import { departingControllers } from "./departing";
-
-/** For each host that connected, the IDs of the members whose API servers responded. */
-export type Responders = readonly (readonly bigint[])[];
 
 export interface Departure {
     /** The member that is about to leave or stop. */

@@ -10,10 +10,9 @@ import {
     coverageOf,
     type Departure,
     isInRotation,
-    type Responders,
     stayingMembers,
 } from "../../decide/state/external-address";
-import { memberAt, shareAddress } from "../../model/addresses";
+import { memberAt, type Responders, shareAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import { allPassed, CHECK, type NodeHealth, overrideAdvice } from "../../model/health";
 import { expectedOf } from "../node/node-host";
@@ -53,10 +52,12 @@ export const checkExternalAddress = onlyWhere(
             const warn = (text: string): void => log.line(`warning: ${text}`, "quiet");
             if (shareAddress([host], virtualAddressesOf(cluster.config)))
                 return nothingToDo("k0s moves its virtual IP");
-            if (shareAddress([host], hostFacts?.addresses ?? []))
-                return warn(
+            if (shareAddress([host], hostFacts?.addresses ?? [])) {
+                warn(
                     `this host holds ${address}, so that address works without it only if it is a virtual IP that moves`,
                 );
+                return;
+            }
 
             const others = clusterFacts.members.map(({ id }) => id).filter((id) => id !== own);
             const staying =
@@ -67,10 +68,14 @@ export const checkExternalAddress = onlyWhere(
                 { deadline, ifSole: deadline.within(WARM_UP[reason]) },
             );
             if (coverage === "covered" || coverage === "elsewhere") return;
-            if (coverage === "unknown")
-                return warn(`no controller was recognised behind ${address}, so it may not work without this one`);
-            if (reason === "stop")
-                return warn(`${address} leads only to this controller, so it is down meanwhile unless it fails over`);
+            if (coverage === "unknown") {
+                warn(`no controller was recognised behind ${address}, so it may not work without this one`);
+                return;
+            }
+            if (reason === "stop") {
+                warn(`${address} leads only to this controller, so it is down meanwhile unless it fails over`);
+                return;
+            }
             const problem =
                 coverage === "sole"
                     ? await testFailover(operation, { own, staying: others })

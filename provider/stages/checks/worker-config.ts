@@ -10,8 +10,7 @@ import {
 } from "../../decide/host/worker-config";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { unchanged } from "../../decide/plans/refusal";
-import { controllerAddresses } from "../../decide/plans/stranded";
-import { shareAddress } from "../../model/addresses";
+import { controllerAddresses, shareAddress } from "../../model/addresses";
 import { namesIn } from "../../model/flags";
 import { minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";

@@ -68,7 +68,10 @@ export const DAMAGES = {
     "k0s does not start": {
         error: /k0s does not stay up|k0s is not responding/,
         set(host, isBroken) {
-            if (!isBroken) return void host.files.remove(DROP_IN);
+            if (!isBroken) {
+                host.files.remove(DROP_IN);
+                return;
+            }
             host.files.write(DROP_IN, LEGACY_DROP_IN);
             host.killK0s();
         },

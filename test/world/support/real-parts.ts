@@ -46,7 +46,8 @@ const PARTS = {
     etcdctl: [inLabOrPath("etcdctl"), "test/world/lab/components.sh, and its folder in LAB_BIN"],
     "kube-apiserver": [inLabOrPath("kube-apiserver"), "test/world/lab/components.sh, and its folder in LAB_BIN"],
     pulumi: [() => findPulumi() !== undefined, "https://www.pulumi.com/docs/install"],
-    "pulumi-language-nodejs": [hasLanguageHost, "https://www.pulumi.com/docs/install"],
+    "pulumi-language-nodejs": [() => hasLanguageHost("nodejs"), "https://www.pulumi.com/docs/install"],
+    "pulumi-language-python": [() => hasLanguageHost("python"), "https://www.pulumi.com/docs/install"],
     registry: [inLabOrPath("registry"), "Docker's registry, its folder in LAB_BIN"],
 } as const satisfies Readonly<Record<string, readonly [isThere: () => boolean, way: string]>>;
 
@@ -106,8 +107,8 @@ function hasMountNamespaces(): boolean {
 }
 
 /** The engine looks for it beside the CLI as well. */
-function hasLanguageHost(): boolean {
-    const name = "pulumi-language-nodejs";
+function hasLanguageHost(language: string): boolean {
+    const name = `pulumi-language-${language}`;
     const pulumi = findPulumi();
     return findProgram(name) !== undefined || (pulumi !== undefined && existsSync(join(pulumi, "..", name)));
 }

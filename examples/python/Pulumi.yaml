@@ -1,0 +1,6 @@
+name: python
+description: A cluster on existing machines, from Python
+runtime:
+  name: python
+  options:
+    virtualenv: venv

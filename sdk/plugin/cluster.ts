@@ -1,0 +1,70 @@
+/** The component for other languages. `build/plugin-schema.mjs` derives the package's schema from these types and their comments. */
+import type * as pulumi from "@pulumi/pulumi";
+import { defined } from "../../provider/basics/defined";
+import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "../args";
+import { MkeControlPlane, type MkeControlPlaneArgs } from "../components/control-plane";
+import { validateCluster } from "../components/validate";
+import { MkeWorkerPool, type MkeWorkerPoolArgs } from "../components/worker-pool";
+import { sdk } from "../program-sdk";
+
+export const CLUSTER_TYPE = "mke:index:Cluster";
+
+/** A controller. Each input replaces the control plane's input of the same name. */
+type ControllerArgs = Omit<MkeControllerNodeArgs, "cluster" | "onLastController">;
+
+/** A worker. Each input replaces the pool's input of the same name. */
+type WorkerArgs = Omit<MkeWorkerNodeArgs, "cluster" | "pool">;
+
+/** The controllers, and the inputs that they share. */
+interface ControlPlaneArgs extends Omit<MkeControlPlaneArgs, "hosts" | "machine"> {
+    /** Controllers, by keys of your choice. Deleting an entry removes the node from etcd and resets its host. */
+    hosts: Readonly<Record<string, ControllerArgs>>;
+}
+
+/** Workers, and the inputs that they share. */
+interface WorkerPoolArgs extends Omit<MkeWorkerPoolArgs, "hosts" | "machine" | "cluster"> {
+    /** Workers, by keys of your choice. Deleting an entry drains the node and resets its host. */
+    hosts: Readonly<Record<string, WorkerArgs>>;
+}
+
+/** A control plane and its worker pools. `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
+export interface ClusterComponentArgs extends Pick<NodeArgs, "connection" | "k0s" | "upgrade"> {
+    /** The controllers. */
+    controlPlane: ControlPlaneArgs;
+    /** Worker pools, by name. Default: none. */
+    pools?: Readonly<Record<string, WorkerPoolArgs>>;
+    /** Fetches the admin kubeconfig for the output `kubeconfig`. Default false. */
+    exportKubeconfig?: boolean;
+}
+
+export interface ClusterOutputs extends Pick<MkeControlPlane, "members" | "drift"> {
+    /** Admin kubeconfig, as a secret. Requires `exportKubeconfig`. */
+    readonly kubeconfig?: pulumi.Output<string>;
+}
+
+/** One component declares all nodes at once, so that the guards of a run see every one of them. */
+export class Cluster extends sdk.ComponentResource {
+    readonly outputs: ClusterOutputs;
+
+    constructor(name: string, args: ClusterComponentArgs, opts: pulumi.ComponentResourceOptions) {
+        validateCluster(name, args);
+        super(CLUSTER_TYPE, name, {}, opts);
+        const { controlPlane, pools = {}, exportKubeconfig = false, ...shared } = args;
+        // The engine passes these on by itself, but the components must know of them to refuse a skipped removal.
+        const options = {
+            parent: this,
+            ...defined({ deletedWith: opts.deletedWith }),
+            ...(opts.retainOnDelete === true && { retainOnDelete: true }),
+        };
+        const plane = new MkeControlPlane(`${name}-controller`, { ...shared, ...controlPlane }, options);
+        const workers = Object.entries(pools).map(
+            ([key, pool]) =>
+                new MkeWorkerPool(`${name}-${key}`, { ...shared, ...pool, cluster: plane.cluster }, options),
+        );
+        this.outputs = {
+            members: plane.members,
+            drift: sdk.all([plane, ...workers].map(({ drift }) => drift)).apply((found) => found.flat()),
+            ...(exportKubeconfig && { kubeconfig: plane.kubeconfig }),
+        };
+    }
+}
