@@ -100,7 +100,10 @@ describe("the way to a new controller", () => {
         const { calls } = await check({}, { config });
         assert.deepEqual(only(calls, "c3 reach k8s.example.com"), ["c3 reach k8s.example.com:9443"]);
         await assert.rejects(
-            check({ "k8s.example.com:9443": "refused" }, { config }),
+            check(
+                { "k8s.example.com:9443": "refused" },
+                { config, inputs: { timeouts: { ...scene().operation.inputs.timeouts, api: 1 } } },
+            ),
             refusal("10.0.0.3 → k8s.example.com:9443 is refused"),
         );
         const withPort = { spec: { api: { externalAddress: "k8s.example.com:8443", k0sApiPort: 9999 } } };
