@@ -47,7 +47,7 @@ const USUAL: ProgramValues = {
 };
 
 const PREPARE = `mkdir -p /run/systemd/system /run/k0s /var/lib/there /var/lib/k0s/pki
-for name in k0s systemctl semanage restorecon curl journalctl getent; do
+for name in k0s systemctl semanage restorecon curl journalctl getent iptables ip6tables; do
     printf '#!/bin/sh\\ncat >/dev/null; echo LoadState=loaded\\n' >/run/fake/$name
     chmod +x /run/fake/$name
 done
