@@ -8,6 +8,9 @@ export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
 /** On the restored controller's EtcdMember: the addresses of the nodes that were declared gone, separated by commas. */
 export const LOST_ANNOTATION = "pulumi-mke/lost-in-restore";
 
+/** On the Node of a worker that a restore did not reach: the time of its kubelet's last heartbeat. The next heartbeat voids it. */
+export const MISSED_ANNOTATION = "pulumi-mke/missed-restore";
+
 /** On every surviving host: `<cluster ID>/<address>`, an empty file for each host on which a restore has begun. */
 export const CLAIMS_DIRECTORY = "/var/lib/pulumi-mke/restores";
 

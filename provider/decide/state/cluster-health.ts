@@ -2,6 +2,7 @@ import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "
 import { normalAddress, shareAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
+import { MISSED_ANNOTATION } from "../../model/restore";
 import { lifeOf } from "./alive";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../model/topics";
@@ -134,7 +135,7 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
         (exempt.controlPlaneMoves === true && !isWorker(node));
 
     const notReady = nodes
-        .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name))
+        .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name) && !missedRestore(node, cluster))
         .filter((node) => exempt.awaitingNetwork !== true || !awaitsNetwork(node));
     const workers = notReady.filter(isWorker);
     const limit = workerLimit(exempt, nodes.filter(isWorker).length);
@@ -152,6 +153,11 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
                 ...(isLeftBehind(node, cluster) ? [leftBehind(node)] : []),
             ],
         }));
+}
+
+/** Such a worker is redirected by its own update, which Pulumi starts only after the controllers have joined. */
+function missedRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
+    return annotations[MISSED_ANNOTATION] === String(heartbeats[name] ?? 0);
 }
 
 function workerLimit({ notReadyWorkers = 0 }: Exempt, workers: number): number {

@@ -10,7 +10,7 @@ import { electionsWonBy } from "../../decide/state/controller-lease";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { shareAddress } from "../../model/addresses";
 import { memberIdToHex } from "../../model/cluster";
-import { LOST_ANNOTATION } from "../../model/restore";
+import { LOST_ANNOTATION, MISSED_ANNOTATION } from "../../model/restore";
 import { TURN_ANNOTATIONS } from "../../model/turn";
 import { UPGRADE_ANNOTATION } from "../../model/upgrade";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
@@ -63,6 +63,8 @@ async function cleanCluster(
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
         for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
             if (key in annotations) await kube.annotateNode(name, { [key]: null });
+    for (const name of stale.unreached)
+        await kube.annotateNode(name, { [MISSED_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
 
     // With these records, the restored controller counts as the only one although the stack's state still lists the others.
     const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);

@@ -147,7 +147,7 @@ describeEngine("a preview", (start) => {
         );
     });
 
-    it("passes the advised in-place strategy without a warning, and the update then succeeds @long", async () => {
+    it("passes the advised in-place strategy with no warning but the erasure, and the update then succeeds @long", async () => {
         const scene = await start(["c2"], BALANCED);
         await adopt(scene, { controllers: ["c1", "c2"] });
         const program = programOf(scene, {
@@ -159,7 +159,7 @@ describeEngine("a preview", (start) => {
             said,
             /role changed\. Effect: 10\.77\.0\.11 is drained, removed from etcd and ERASED; then it joins again \(2 → 1 → 2/,
         );
-        assert.doesNotMatch(said, /cp\S*: warning/);
+        assert.doesNotMatch(said, /warning: cp\S*: (?!will be replaced)/);
         await scene.engine.up(program);
         assert.deepEqual([scene.sim.memberNames(), nodeNames(scene)], [["c1", "c2"], []]);
     });
