@@ -32,7 +32,7 @@ const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "world/sim/shapes"
 
 /** Tests of docs/safety.md's promises. A slow machine skips the long tests that come last, so these run first. */
 const SAFETY = [
-    /^scenes\/(interrupted|bootstrap|restore|rollout)\//,
+    /^scenes\/(interrupted|bootstrap|restore|rollout|states)\//,
     /^scenes\/e2e\/(gone-wrong|declared-cluster|listed-hosts|dead-machines|failed-|killed|removal|restore|upgrade)/,
     /^operations\/(last-controller|after-end)/,
     /^adapters\/host\/reset/,
