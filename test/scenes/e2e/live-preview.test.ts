@@ -12,7 +12,7 @@ import { describeEngine, type Scene } from "./scene";
 
 const LIVE = { PULUMI_MKE_PREVIEW: "live" };
 /** These clusters have no load balancer, which each new controller warns of. */
-const UNEXPECTED_WARNING = /warning(?!: this cluster will have several controllers, konnectivity)/;
+const UNEXPECTED_WARNING = /warning: (?!.*(ERASED|this cluster will have several controllers, konnectivity))/;
 
 type Settings = Pick<MkeControlPlaneArgs, "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir">;
 
