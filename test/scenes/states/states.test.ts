@@ -107,6 +107,6 @@ async function check(engine: Engine, sim: Simulation, scene: Scene): Promise<voi
         return;
     }
     await engine.destroy();
-    if (scene.isCustomized === true) assert.match(engine.output.join(""), /w1: .*afterRemove/);
+    if (scene.isCustomized === true) assert.match(engine.output.join(""), /w1 .*afterRemove/);
     assertErased(sim);
 }
