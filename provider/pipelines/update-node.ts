@@ -99,10 +99,10 @@ const takeTurn = pipeline((operation: HostOperation, context: UpdateContext, wor
         step(takeBaseline, { isUpgrade: endsUpgrade }),
         upgrade && step(recordUpgrade, upgrade),
         maintenance?.from === "commands" && recordMaintenance,
-        step(recordTurn, work),
+        step(recordTurn, work, work.includes("restart")),
         maintenance && current !== undefined && current.bootId === undefined && waitForCommands,
         context.drain && drain,
-        step(changeAndUncordon, context, [step(recordTurn, work), context.drain && cordonNode]),
+        step(changeAndUncordon, context, [step(recordTurn, work, false), context.drain && cordonNode]),
         // These follow the uncordon, because they may wait for pods on this node.
         !staysOpen && [
             waitForPendingChecks,

@@ -39,6 +39,8 @@ export interface Operation {
     readonly presumedDead?: KnownNode | undefined;
     /** Runs the action while no more nodes of the cluster drain than `drain.concurrency` allows (safety.md 21). */
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
+    /** Refuses if the run was cancelled during the checks. Call only before the node's first change. */
+    readonly requireGoAhead?: () => void;
     /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */
     readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
     readonly departures: () => Departures;

@@ -11,8 +11,9 @@ import { stage } from "./stage";
 export const recordTurn = stage(
     "recording the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly Work[], deadline: Deadline) => {
+    async (operation: HostOperation, work: readonly Work[], isFirstChange: boolean, deadline: Deadline) => {
         await operation.held.prove();
+        if (isFirstChange) operation.requireGoAhead?.();
         await noteProgress(operation, deadline);
         const { k0s, owner } = operation.inputs;
         const values = { upgrade: k0s.version ?? "", maintenance: "true", restart: partsOf(owner).stack };

@@ -14,6 +14,7 @@ import { namedDegraded } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
 import { inputsOf } from "../../state/outputs";
+import { requireGoAhead } from "./go-ahead";
 import { inSlot } from "./locks";
 import type { Session } from "./session";
 import { openTarget } from "./target";
@@ -61,6 +62,7 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
         backups: run.backupsOf(cluster.helperFacts.clusterId),
         takingTurnToDrain: (action) =>
             inSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
+        requireGoAhead: () => requireGoAhead(node, begun),
         whileAway: (action) => whileAway(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
         hostOf: ({ name, machineId }) => {

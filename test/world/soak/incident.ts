@@ -1,3 +1,4 @@
+import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { ownerOfHolder } from "../../../provider/lock/leases";
 import { RESOURCES, type SimEvent, type Simulation } from "../sim";
 import type { Dice } from "./dice";
@@ -92,7 +93,12 @@ export class Incident {
         const isCordoned = (machine: string): boolean =>
             sim.cluster.store.get(RESOURCES.nodes, sim.find(machine).kubeletName ?? "")?.spec?.["unschedulable"] ===
             true;
-        this.spared ??= new Set([...this.untouched].filter((machine) => !hasTurn(machine) && !isCordoned(machine)));
+        // A restart has no cordon: its first change is the baseline in the marker.
+        const hasBaseline = (machine: string): boolean =>
+            /"baseline":\s*\{/.test(sim.find(machine).files.text(MARKER_PATH) ?? "");
+        this.spared ??= new Set(
+            [...this.untouched].filter((machine) => !hasTurn(machine) && !isCordoned(machine) && !hasBaseline(machine)),
+        );
     }
 
     private nameOf({ component, machine, resource }: Entry): string {
