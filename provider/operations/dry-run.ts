@@ -159,10 +159,12 @@ function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan):
             return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
         case "rebuild": {
             const [rejoining, context] = facts.host ? joinAfterRebuild({ ...round, plan }, facts.host) : [];
+            const nodes = facts.cluster.nodes.filter(({ name }) => name !== plan.removal.node?.name);
+            const afterRemoval = host && { ...host, clusterFacts: { ...host.clusterFacts, nodes } };
             return [
                 context && on(rejoining, step(checkAheadOfJoin, context)),
                 steps(operation, round, plan.removal),
-                on(host, isWorker ? addWorker : step(addController, [])),
+                on(afterRemoval, isWorker ? addWorker : step(addController, [])),
             ];
         }
         case "remove": {
