@@ -24,7 +24,8 @@ export class ProviderProcesses {
     ) {}
 
     static async start(locks: ShortLocks): Promise<ProviderProcesses> {
-        const engine = createServer((socket) => socket.on("error", () => undefined));
+        // It rejects the log calls, so the providers fall back to standard output.
+        const engine = createServer((socket) => socket.on("error", () => undefined).on("data", () => socket.destroy()));
         await new Promise<void>((resolve) => engine.listen(0, "127.0.0.1", resolve));
         return new ProviderProcesses(engine, locks);
     }
