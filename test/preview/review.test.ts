@@ -251,6 +251,6 @@ describe("the offline preview", () => {
         let said = "";
         logInto({ write: (line) => (said += line) });
         await nodeProvider("controller", new Run()).diff("id", outs, { ...inputs, role: "controller" });
-        assert.equal(said, "c-10.0.1.1: will be replaced: role changed\n");
+        assert.equal(said, "c-10.0.1.1: drift: role changed\n");
     });
 });

@@ -9,7 +9,7 @@ import { ApiError, LockError, RefusedError, TimeoutError } from "../../../provid
 import { checkVersions, checkVersionsToInstall } from "../../../provider/stages/checks/check-versions";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../../../provider/stages/mke/scale-mke";
 import * as timing from "../../../provider/stages/timing";
-import { nothingToDo } from "../../../provider/stages/stage";
+import { nothingToDo, withWarning } from "../../../provider/stages/stage";
 import { foreseeRegistration, updateMkeConfig } from "../../../provider/stages/mke/update-mke-config";
 import { cluster } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -105,9 +105,9 @@ describe("updating MkeConfig", () => {
         await assert.rejects(updateMkeConfig(world.operation, addHost), denied);
     });
 
-    it("has nothing to do where the CRD has no object", async () => {
+    it("warns where the CRD has no object", async () => {
         const world = mkeScene({});
-        const nothing = nothingToDo("there is no MkeConfig mke in namespace mke");
+        const nothing = withWarning("there is no MkeConfig mke in namespace mke");
         assert.deepEqual(await endOf(world, (operation) => updateMkeConfig(operation, addHost)), nothing);
         assert.deepEqual(await endOf(world, foreseeRegistration), nothing);
     });
