@@ -107,9 +107,12 @@ describe("updating MkeConfig", () => {
 
     it("warns where the CRD has no object", async () => {
         const world = mkeScene({});
-        const nothing = withWarning("there is no MkeConfig mke in namespace mke");
-        assert.deepEqual(await endOf(world, (operation) => updateMkeConfig(operation, addHost)), nothing);
-        assert.deepEqual(await endOf(world, foreseeRegistration), nothing);
+        const why = "namespace mke has no MkeConfig, or several and none named mke";
+        assert.deepEqual(
+            await endOf(world, (operation) => updateMkeConfig(operation, addHost)),
+            withWarning(`warning: ${why}, so \`spec.hosts\` is not updated`),
+        );
+        assert.deepEqual(await endOf(world, foreseeRegistration), nothingToDo(why));
     });
 
     it("is refused before anything is changed where the entry could not be written", async () => {
