@@ -4,3 +4,7 @@ runtime:
   name: python
   options:
     virtualenv: venv
+plugins:
+  providers:
+    - name: mke
+      path: .
