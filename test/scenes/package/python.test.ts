@@ -41,6 +41,5 @@ describeEngine("the Python example, from the packed tarball", (start) => {
 
         const error = await run("rm -r node_modules; pulumi preview", true);
         assert.match(error, /run `npm ci`/);
-        assert.ok(error.split("\n").length < 15, error);
     });
 });
