@@ -13,7 +13,12 @@ async function runWith(channelTimeout: number, command: string): Promise<Program
     const pool = new SshPool();
     try {
         const shell = new RootShell(pool.endpoint("127.0.0.1", sshd.connection()), "127.0.0.1", undefined);
-        return await shell.run("run-command", { COMMAND: command }, "running a hook", soon());
+        return await shell.run(
+            "run-command",
+            { COMMAND: command, LOCK_FILE: "/nonexistent/lock" },
+            "running a hook",
+            soon(),
+        );
     } finally {
         pool.closeAll();
         sshd.stop();
