@@ -36,6 +36,7 @@ export interface DialedConnection {
     readonly client: Client;
     readonly origin: Origin;
     readonly user: string;
+    readonly disconnect: () => void;
 }
 
 /** `bound`: whom it must end at; undefined: whom `hostKey` names, or whoever answers. */
@@ -157,6 +158,7 @@ class Attempt {
         rememberType(hostKey);
         return {
             client: this.client,
+            disconnect: () => this.disconnect(),
             user: login.user,
             origin: originOf(this.address, this.socket?.remoteAddress, hostKey),
         };
@@ -169,8 +171,7 @@ class Attempt {
             const timer = setTimeout(() => fail(this.failure.late(seconds)), timerLength(limit));
             const fail = (error: Error): void => {
                 clearTimeout(timer);
-                client.end();
-                client.destroy();
+                this.disconnect();
                 stream?.destroy();
                 reject(error);
             };
@@ -199,6 +200,12 @@ class Attempt {
                 fail(this.failure.for(messageOf(error), { retryable: false }));
             }
         });
+    }
+
+    /** ssh2 only half-closes its socket, which would keep the process alive until the server responds. */
+    private disconnect(): void {
+        this.client.end();
+        this.socket?.destroy();
     }
 
     private config(socket: Duplex): ConnectConfig {

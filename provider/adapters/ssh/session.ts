@@ -39,6 +39,7 @@ export class SshSession {
     readonly origin: Origin;
     readonly user: string;
     private readonly client: Client;
+    private readonly disconnect: () => void;
     private readonly commands = new Queue(MAX_COMMANDS);
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
     private open = 0;
@@ -50,10 +51,11 @@ export class SshSession {
 
     constructor(
         readonly host: string,
-        { client, origin, user }: DialedConnection,
+        { client, origin, user, disconnect }: DialedConnection,
         private readonly events: SshSessionEvents,
     ) {
         this.client = client;
+        this.disconnect = disconnect;
         this.origin = origin;
         this.user = user;
         client.on("error", (error) => this.lose(whyBroken(error)));
@@ -107,8 +109,7 @@ export class SshSession {
     /** Ends the connection; what is still running on it is aborted. */
     close(): void {
         this.lose("the connection was closed by pulumi-mke");
-        this.client.end();
-        this.client.destroy();
+        this.disconnect();
     }
 
     /** `attach` runs in the same turn as the server's answer: what follows it in the same packet must find its listeners. */

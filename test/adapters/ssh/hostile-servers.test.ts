@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -91,6 +92,19 @@ describe("a server that makes it hard", () => {
             said = await failure(pool.endpoint(HOST, { ...login, perDialTimeout }).hostKeyFingerprint(soon()));
             assert.match(said, /connection\.perDialTimeout|no response on port/);
         }
+    });
+
+    it("because it stops responding leaves no socket that keeps the process alive", async () => {
+        const sockets: Socket[] = [];
+        const record = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket);
+        const frozen = await link();
+        subscribe("net.client.socket", record);
+        ends.push(() => unsubscribe("net.client.socket", record));
+        await works(pool.endpoint(HOST, sshd.connection({ port: frozen.port })));
+        const ours = sockets.find(({ remotePort }) => remotePort === frozen.port);
+        frozen.loseAnswers();
+        pool.closeAll();
+        assert.equal(ours?.destroyed, true);
     });
 
     it("because others hold its places for logins is dialled until one is free", async () => {
