@@ -1,11 +1,20 @@
 // What the compiler does not do: provider/**/*.sh goes to dist/ at the same relative place (or to another directory, named as
 // first argument), client-node's code into the module that names it, and what editors know of `hosts.yaml` into a file.
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+    chmodSync,
+    existsSync,
+    mkdirSync,
+    readdirSync,
+    readFileSync,
+    statSync,
+    utimesSync,
+    writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { globSync } from "tinyglobby";
 import { bundle } from "./bundle.mjs";
-import { pluginSchema } from "./plugin-schema.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const target = process.argv[2] ?? join(root, "dist");
@@ -28,7 +37,19 @@ await bundle(root, target);
 const { hostsSchema } = createRequire(import.meta.url)(join(target, "provider/hosts-file/index.js"));
 update(join(target, "hosts.schema.json"), JSON.stringify(hostsSchema()));
 
-update(join(target, "sdk/plugin/schema.json"), JSON.stringify(pluginSchema(root, target)));
+// Deriving the plugin's schema takes seconds, so it is skipped unless one of its sources has changed.
+const schema = join(target, "sdk/plugin/schema.json");
+const sources = [
+    ...globSync("{sdk,provider}/**/*.d.ts", { cwd: target, absolute: true }),
+    join(root, "package.json"),
+    join(root, "build/plugin-schema.mjs"),
+];
+const modified = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+if (Math.max(...sources.map(modified)) >= modified(schema)) {
+    const { pluginSchema } = await import("./plugin-schema.mjs");
+    update(schema, JSON.stringify(pluginSchema(root, target)));
+    utimesSync(schema, new Date(), new Date());
+}
 
 // npm makes the command line executable only where it installs the package.
 for (const program of ["cli/main.js", "sdk/plugin/main.js"]) chmodSync(join(target, program), 0o755);
