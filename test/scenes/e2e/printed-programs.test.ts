@@ -43,7 +43,7 @@ describe("what README and the guides print, previewed by the engine", function (
     let shared: Engine;
 
     const start = async (): Promise<Engine> => {
-        const engine = await Engine.start(findPulumi() ?? "");
+        const engine = await Engine.start(findPulumi() ?? "", { fastStart: true });
         engines.push(engine);
         return engine;
     };

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Simulation, startSimulation } from "../../world/sim";
+import { keyService } from "../../world/support/key-service";
 import { COMMANDS, type Form } from "./forms";
 import { pathWith, type Toolbox } from "./toolbox";
 
@@ -94,14 +95,16 @@ async function taskOf(sim: Simulation, { pulumi, toolbox, project, form, stack }
         w1: ADDRESSES.w1,
     };
     const config = Object.entries(plain).map(([name, value]) => [`mke:${name}`, { value }] as const);
+    const { secretsProvider, envVars } = await keyService();
     return {
+        secretsProvider,
         workDir,
         pulumiHome: join(stack, "home"),
         cli: basename(dirname(pulumi)) === "bin" ? { root: dirname(dirname(pulumi)) } : {},
         config: { ...Object.fromEntries(config), "mke:privateKey": { value: privateKey, secret: true } },
         envVars: {
             PULUMI_BACKEND_URL: `file://${stack}`,
-            PULUMI_CONFIG_PASSPHRASE: "test",
+            ...envVars,
             PULUMI_SKIP_UPDATE_CHECK: "true",
             PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
             // The script that starts dynamic providers is looked for on PATH, and runs the `node` that is there.

@@ -18,6 +18,7 @@ import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
 import { backendOf, environment, lastChanges, PROJECT, writtenState } from "./engine-backend";
 import { endNow, type EngineProcess, processesWith } from "./engine-processes";
+import { keyService } from "./key-service";
 import { LIGHT_SDK } from "./light-sdk";
 
 keepConnectionsApart();
@@ -163,7 +164,7 @@ export class Engine {
     /** Of a person who selected this stack. */
     private environment(): NodeJS.ProcessEnv {
         const { workspace, name } = this.stack;
-        const own = environment(this.folder);
+        const own = workspace.envVars;
         const PATH = `${dirname(this.pulumi)}${delimiter}${own["PATH"] ?? ""}`;
         return { ...process.env, ...own, PATH, PULUMI_HOME: workspace.pulumiHome, PULUMI_STACK: name };
     }
@@ -272,6 +273,7 @@ async function createStack(
     { name = "test", verbose = false, preload = [], fastStart = false }: EngineOptions,
 ): Promise<Stack> {
     const required = fastStart ? [LIGHT_SDK, ...preload] : preload;
+    const keys = fastStart ? await keyService() : undefined;
     const workDir = join(folder, "work");
     await mkdir(workDir);
     const stack = await LocalWorkspace.createStack(
@@ -280,7 +282,9 @@ async function createStack(
             workDir,
             pulumiCommand: await commandAt(pulumi),
             pulumiHome: join(folder, "home"),
+            ...(keys && { secretsProvider: keys.secretsProvider }),
             envVars: {
+                ...keys?.envVars,
                 ...environment(folder),
                 ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
                 ...(fastStart && FAST_START_ENV),

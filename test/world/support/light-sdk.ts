@@ -1,7 +1,12 @@
 import Module from "node:module";
 
 /** What the SDK turns a program's functions into text with: TypeScript, and npm's view of `node_modules`. */
-const FOR_CLOSURES = new Set(["@npmcli/arborist", "../../typescript-shim"]);
+const FOR_CLOSURES = new Set([
+    "@npmcli/arborist",
+    "../../typescript-shim",
+    "./closure/serializeClosure",
+    "./closure/codePaths",
+]);
 
 type Load = (request: string, ...more: readonly unknown[]) => unknown;
 

@@ -15,14 +15,14 @@ process.once("message", (task) => {
     );
 });
 
-async function run({ cli, workDir, pulumiHome, envVars, config }) {
+async function run({ cli, config, ...workspace }) {
     const output = [];
     const onOutput = (text) => output.push(text);
     const program = await load(resolve(process.argv[2]));
     const pulumiCommand = await PulumiCommand.get({ ...cli, skipVersionCheck: true });
     const stack = await LocalWorkspace.createStack(
         { stackName: "test", projectName: "mke", program },
-        { workDir, pulumiHome, pulumiCommand, envVars },
+        { ...workspace, pulumiCommand },
     );
     await stack.setAllConfig(config);
     const up = await stack.up({ onOutput });
