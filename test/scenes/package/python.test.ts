@@ -41,5 +41,7 @@ describeEngine("the Python example, from the packed tarball", (start) => {
 
         const error = await run("rm -r node_modules; pulumi preview", true);
         assert.match(error, /run `npm ci`/);
+        assert.doesNotMatch(error, /Traceback|exited prematurely/);
+        assert.ok(error.slice(error.indexOf("Diagnostics:")).split("\n").length < 15, error);
     });
 });
