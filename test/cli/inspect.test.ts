@@ -36,7 +36,6 @@ describe("pulumi-mke inspect", function () {
     });
     after(async () => {
         await sim.close();
-        newRun();
         folder.remove();
     });
 
@@ -126,4 +125,21 @@ describe("pulumi-mke inspect", function () {
         assert.deepEqual([unknown.code, unknown.stdout], [4, ""]);
         assert.match(unknown.stderr, /node w9 was not found in .* or in the cluster/);
     });
+});
+
+it("pulumi-mke inspect warns about an external address that reaches no API server", async () => {
+    const [sim, folder] = [await startSimulation(), new HostsFolder()];
+    try {
+        const { address } = sim.host("c1", { address: "10.74.1.11" });
+        sim.networkBalancer("10.74.1.100");
+        sim.bootstrapController("c1", { spec: { api: { externalAddress: "10.74.1.100" } } });
+        const { stdout } = await pulumiMke([
+            "inspect",
+            folder.write(sim, { controllers: [{ name: "c1", host: address }] }),
+        ]);
+        assert.match(stdout.replace(/\s+/g, " "), /externalAddress \(10.74.1.100:6443\) reaches no API server/);
+    } finally {
+        await sim.close();
+        folder.remove();
+    }
 });

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { inspectionAsText } from "../../cli/text";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { bootstrapProvider } from "../../provider/bootstrap-provider";
 import { completeInputs } from "../../provider/inputs/check";
 import { inspect, type Inspection, resultOf } from "../../provider/inspect/inspection";
@@ -11,7 +10,7 @@ import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
 import { publishRelease } from "../world/sim/release";
 import { linesOf, stagesOf } from "../world/support/interruption";
-import { controller, newRun } from "../world/support/provider";
+import { controller } from "../world/support/provider";
 
 describe("before a bootstrap", function () {
     this.timeout("5m");
@@ -24,8 +23,6 @@ describe("before a bootstrap", function () {
         publishRelease(sim, K0S_VERSION);
     });
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -3,7 +3,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, describe, it } from "mocha";
 import { create } from "tar";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { writesIn } from "../scenes/e2e/scene";
 import { type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
@@ -24,8 +23,6 @@ describe("a controller that joins an air-gapped cluster at a newer version", () 
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
     after(() => folder.remove());

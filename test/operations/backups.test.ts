@@ -3,7 +3,6 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { BACKUP_DIRECTORY } from "../../provider/stages/membership/backup-archive";
 import { type Simulation, startSimulation } from "../world/sim";
@@ -37,8 +36,6 @@ describe("the backups of a resource, on a simulated cluster", function () {
 
     afterEach(async () => {
         process.stdout.write = write;
-        closeAll();
-        newRun();
         await sim.close();
         folder.remove();
     });

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { ConnectionError } from "../../provider/basics/errors";
 import type { Situation } from "../../provider/decide/tasks/facts";
 import type { HostFacts } from "../../provider/model/host";
@@ -30,8 +29,6 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
         });
 
         after(async () => {
-            closeAll();
-            newRun();
             await world.close();
         });
 

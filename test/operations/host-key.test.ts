@@ -14,7 +14,6 @@ describe("the SSH key that a host showed first", function () {
     impatientLocks();
     let world: World;
     afterEach(() => {
-        newRun();
         return world.close();
     });
     const keyOf = (name: string): string => fingerprintOf(parseKey(world.sim.find(name).hostKey).getPublicSSH());

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { K0S_VERSION, k0sProgram, type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
 import { controller, newRun, worker } from "../world/support/provider";
@@ -21,8 +20,6 @@ describe("preflight on a host without semanage", () => {
         sim = await startSimulation({ speed: 100 });
     });
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

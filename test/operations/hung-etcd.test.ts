@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { RefusedError } from "../../provider/basics/errors";
 import { writesSince } from "../scenes/matrix/evidence";
 import { failureOf } from "../scenes/matrix/judge-refusal";
 import { World } from "../scenes/matrix/world";
-import { newRun } from "../world/support/provider";
 
 /** As after SIGSTOP: the process holds its port and answers nothing, which proves nothing of what it serves. */
 describe("a controller whose etcd hangs", () => {
@@ -18,8 +16,6 @@ describe("a controller whose etcd hangs", () => {
     });
 
     after(async () => {
-        closeAll();
-        newRun();
         await world.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { completeInputs } from "../../provider/inputs/check";
 import type { Bag } from "../../provider/model/bag";
 import { dryRunBootstrap } from "../../provider/operations/bootstrap/first-controller";
@@ -22,8 +21,6 @@ describe("the checks of a join", function () {
     let sim: Simulation;
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { logInto } from "../../provider/basics/log";
 import type { Bag } from "../../provider/model/bag";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
@@ -22,8 +21,6 @@ describe("node settings that the program does not specify", () => {
     });
     afterEach(async () => {
         logInto(undefined);
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -28,7 +28,6 @@ describe("a node that lives and cannot be asked", function () {
     impatientLocks();
     let world: World;
     afterEach(() => {
-        newRun();
         return world.close();
     });
     const more = (name: string, others: Bag = {}): Bag => ({ ...(name.startsWith("w") ? {} : SKIP), ...others });

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { readyCondition } from "../world/sim/k0s/objects";
@@ -23,8 +22,6 @@ describe("networking of a simulated cluster", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
@@ -18,8 +17,6 @@ describe("a controller that the program names in two ways", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

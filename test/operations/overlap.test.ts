@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { InitFailure } from "../../provider/state/outputs";
 import { type Simulation, startSimulation } from "../world/sim";
@@ -23,8 +22,6 @@ describe("controllers that join in the same run", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { dial } from "../../provider/adapters/ssh/dial";
 import { resolveRoute } from "../../provider/adapters/ssh/route";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
 import { gatherFacts, gatherSharedFacts } from "../../provider/operations/reconcile/facts";
@@ -25,8 +24,6 @@ describe("an unreachable host", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await world.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import { logInto } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import type { Bag } from "../../provider/model/bag";
@@ -58,8 +57,6 @@ export class LiveScene {
         });
         afterEach(async () => {
             this.state.clear();
-            closeAll();
-            newRun();
             await this.sim.close();
         });
     }

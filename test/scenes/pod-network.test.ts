@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
@@ -25,8 +24,6 @@ describe("a worker's pod network", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
@@ -23,8 +22,6 @@ describe("a worker and the pods that k0s runs on it", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { afterEach, describe, it } from "mocha";
+import { describe, it } from "mocha";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
-import { controller, newRun } from "../world/support/provider";
+import { controller } from "../world/support/provider";
 
 const [OLD, MKE_41] = ["v1.31.9+k0s.0", "v1.32.3+k0s.0"];
 const BASE = { host: "10.0.0.13", cluster: { controllers: ["10.0.0.11"] }, owner: "test/c3" };
@@ -18,8 +18,6 @@ async function replaces(k0sVersion: string, more: Bag): Promise<string[]> {
 }
 
 describe("k0s versions in a preview", () => {
-    afterEach(() => void newRun());
-
     it("rejects an unsupported k0s.version only for a node that cannot be adopted", async () => {
         const k0s = { version: OLD };
         assert.deepEqual(await failures({}, { k0s, adopt: "never" }), ["k0s.version"]);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
-import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
+import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { skipWithout } from "../../world/support/real-parts";
 import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
@@ -42,7 +42,6 @@ export function describeOverSshd(title: string, tests: (scene: OverSshd) => void
             for (const entry of readdirSync(scene.directory)) rmSync(join(scene.directory, entry), { recursive: true });
         });
         after(() => {
-            closeAll();
             for (const end of clean.splice(0)) end();
         });
 

@@ -16,7 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
 import type { HostMaterial } from "../../../provider/adapters/host/material";
-import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
+import { openHost } from "../../../provider/adapters/ssh/pool";
 import { CommandError, InputError } from "../../../provider/basics/errors";
 import { skipWithout } from "../../world/support/real-parts";
 import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
@@ -42,7 +42,6 @@ describe("files with owners over a real sshd", () => {
     });
     after(() => {
         rmSync(directory, { recursive: true, force: true });
-        closeAll();
         stop();
     });
 

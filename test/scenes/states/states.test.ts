@@ -17,8 +17,6 @@ import { allRecorded, machineIdsOf, readRecording, releases } from "./recording"
 import { declareNodes, type Form, formsOf, programOf, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
 
 describe("a recorded state has no changes for the nodes that are ready", () => {
-    afterEach(() => void newRun());
-
     for (const { release, name } of allRecorded()) {
         it(`${release}, ${name}`, async () => {
             const scene: Scene = SCENES[name];

@@ -5,7 +5,7 @@ import { connectEtcd } from "../../../provider/adapters/etcd/client";
 import { commandFor } from "../../../provider/adapters/host/command-line";
 import { encodeProgram, decodeResult } from "../../../provider/adapters/host/program";
 import { connectKube } from "../../../provider/adapters/kube/client";
-import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
+import { openHost } from "../../../provider/adapters/ssh/pool";
 import type { Host, HostView } from "../../../provider/adapters/host";
 import { Deadline, type Look, waitFor } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
@@ -28,7 +28,6 @@ describe("a simulated host over SSH", () => {
     });
 
     afterEach(async () => {
-        closeAll();
         await sim.close();
     });
 

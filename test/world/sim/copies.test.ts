@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { messageOf } from "../../../provider/basics/errors";
 import { type Simulation, startSimulation } from ".";
 import { newRun, worker } from "../support/provider";
@@ -17,8 +16,6 @@ describe("machines from one image, with one machine id", () => {
         sim.bootstrapController("c1");
     });
     after(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

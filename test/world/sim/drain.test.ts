@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { type Simulation, startSimulation } from ".";
 import { created, programOf } from "./program-of";
@@ -24,8 +23,6 @@ describe("drains of a simulated cluster", () => {
 
     afterEach(async () => {
         made.clear();
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { onlyLooks, type ProgramName } from "../../../provider/adapters/host/program";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { messageOf } from "../../../provider/basics/errors";
 import type { Bag } from "../../../provider/model/bag";
 import { type Simulation, startSimulation } from ".";
@@ -33,8 +32,6 @@ describe("a host whose disk is full at any one thing that an add does there @lon
         sim.bootstrapController("c1");
     });
     after(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { inspectionAsHtml } from "../../../cli/html";
 import { inspectionAsText } from "../../../cli/text";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { messageOf } from "../../../provider/basics/errors";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { inspect, subjectOf } from "../../../provider/inspect/inspection";
@@ -25,8 +24,6 @@ describe("control characters in what hosts and controllers say", () => {
         sim.bootstrapController("c1");
     });
     after(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { messageOf } from "../../../provider/basics/errors";
 import { NODE_FIELDS, NODE_SHAPES } from "../../../provider/inputs/schema";
 import type { JsonSchema } from "../../../provider/inputs/shape";
@@ -71,8 +70,6 @@ describe("a value that a shell would run @long", () => {
         sim.bootstrapController("c1");
     });
     after(async () => {
-        closeAll();
-        newRun();
         await sim.close();
         process.chdir(home);
         folder.remove();

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { NodeProvider } from "../../../provider";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { impatientLocks } from "../support/interruption";
 import { RESOURCES, type Simulation, startSimulation } from ".";
@@ -45,8 +44,6 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
 
     afterEach(async () => {
         await sim.close();
-        closeAll();
-        newRun();
     });
 
     const kindOf = (name: string): NodeProvider => (name.startsWith("w") ? worker : controller);

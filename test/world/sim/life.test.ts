@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { impatientLocks } from "../support/interruption";
 import { startSimulation, type Simulation } from ".";
@@ -42,8 +41,6 @@ describe("the whole life of nodes in a cluster", function () {
 
     afterEach(async () => {
         await sim.close();
-        closeAll();
-        newRun();
     });
 
     const inputs = (name: string): Bag => ({

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { type SimHost, type Simulation, startSimulation } from ".";
 import { checked, created } from "./program-of";
@@ -44,8 +43,6 @@ describe("what a simulated cluster holds beside k0s", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { artifact } from "../support/registry-content";
 import { fakeRegistry, LOGIN, REPOSITORY } from "../support/registry-server";
@@ -30,8 +29,6 @@ describe("the provider on a simulated MKE cluster", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { NodeProvider } from "../../../provider";
 import type { Bag } from "../../../provider/model/bag";
 import { type Simulation, startSimulation } from ".";
@@ -20,9 +19,6 @@ describe("the provider on a simulated cluster", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        // The next simulation has other machines at the same addresses.
-        newRun();
         await sim.close();
     });
 

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProvider } from "../../../provider";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { Bag } from "../../../provider/model/bag";
 import { LogLines } from "../../scenes/matrix/log-lines";
 import { RESOURCES, type SimHost, type Simulation, startSimulation } from ".";
@@ -96,8 +95,7 @@ export class ShapeScene {
 
     async close(): Promise<void> {
         this.log.stop();
-        closeAll();
-        newRun();
+
         await this.sim.close();
     }
 

@@ -59,6 +59,9 @@ export interface FirstController {
 
 /** Machines, clusters and the servers through which a client meets them: see `startSimulation`. */
 export class Simulation {
+    /** Started in this process, and not yet closed. */
+    static readonly open = new Set<Simulation>();
+
     /** The only key that lets anybody in, except through the bastion. */
     privateKey: string;
     /** undefined: any user is let in. */
@@ -106,6 +109,7 @@ export class Simulation {
         const key = newSshKey();
         const simulation: Simulation = new Simulation(world, key);
         simulation.bastionServer = await Bastion.start(world, newSshKey(), parseKey(key));
+        Simulation.open.add(simulation);
         return simulation;
     }
 
@@ -323,6 +327,7 @@ export class Simulation {
     }
 
     async close(): Promise<void> {
+        Simulation.open.delete(this);
         this.world.clock.close();
         for (const { server } of this.sshServers.values()) server.disconnect();
         this.api.close();

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { RESOURCES, type Simulation, startSimulation } from ".";
 import { created, programOf } from "./program-of";
 import { controller, newRun } from "../support/provider";
@@ -24,8 +23,6 @@ describe("a worker that knows the API by a name", () => {
     });
 
     afterEach(async () => {
-        closeAll();
-        newRun();
         await sim.close();
     });
 

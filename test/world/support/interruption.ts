@@ -6,7 +6,7 @@ import type { Bag } from "../../../provider/model/bag";
 import type { HostMarker } from "../../../provider/model/host";
 import { nodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
-import { RESOURCES, type SimEvent, type SimHost, type Simulation, startSimulation } from "../sim";
+import { RESOURCES, type SimEvent, type SimHost, Simulation, startSimulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
 import { checked, created } from "../sim/program-of";
@@ -19,16 +19,13 @@ const SETTLING = 90;
 /** Last part of each machine's address. Every world has a network and a seed of its own: several run side by side. */
 const ADDRESSES: Readonly<Record<string, number>> = { c1: 11, c2: 12, c3: 13, w1: 31 };
 let worlds = 0;
-const open = new Set<World>();
 
 /** A simulated cluster of c1 and some of c2, c3 and w1, and the provider as Pulumi drives it. */
 export class World {
     /** Set after a kill. Until then, the worlds of a test share one run. */
     private run: Run | undefined;
 
-    private constructor(readonly sim: Simulation) {
-        open.add(this);
-    }
+    private constructor(readonly sim: Simulation) {}
 
     /** `settled`: nodes that exist; the other machines are blank. `clockSkew`: seconds that all are ahead of this process. `k0s`: the version on all machines. */
     static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<World> {
@@ -98,8 +95,7 @@ export class World {
     async close(): Promise<void> {
         this.sim.onEvent(undefined);
         await this.sim.close();
-        open.delete(this);
-        if (open.size > 0) return;
+        if (Simulation.open.size > 0) return;
         closeAll();
         newRun();
     }

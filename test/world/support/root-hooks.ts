@@ -1,11 +1,22 @@
 import { relative } from "node:path";
 import type { Context } from "mocha";
+import { closeAll } from "../../../provider/adapters/ssh/pool";
+import { Simulation } from "../sim";
 import { restoreServers } from "./fake-operation";
+import { newRun } from "./provider";
 import { isCi, missingInCi } from "./real-parts";
 import { root } from "./root";
 
 /** Mocha runs these in every worker; hooks of a module that two files load would be those of the first file alone. */
-export const mochaHooks = { beforeAll: skipWhereTimeIsOver, afterEach: restoreServers };
+export const mochaHooks = { beforeAll: skipWhereTimeIsOver, afterEach: resetProcessState, afterAll: resetProcessState };
+
+/** The next simulation has other machines at the same addresses. Tests that share a simulation also share its connections and its run. */
+function resetProcessState(): void {
+    restoreServers();
+    if (Simulation.open.size > 0) return;
+    closeAll();
+    newRun();
+}
 
 /** `TESTS_BEGIN_UNTIL`: seconds since 1970. Files that were not begun by then are skipped, for runs that have to come to an end. */
 function skipWhereTimeIsOver(this: Context): void {
