@@ -137,7 +137,10 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         async read(id, outs) {
             // A `read` that throws would abort the refresh of the whole stack.
             if (load.migrations().isLater(outs)) return leaveLater(id, outs);
-            return toldOnce(nameOf(outs), () => refreshed(id, outs));
+            const result = await toldOnce(nameOf(outs), () => refreshed(id, outs));
+            // Otherwise the row would keep showing the last stage.
+            logOf(outs).status?.("refreshed");
+            return result;
         },
 
         async update(id, olds, news) {

@@ -19,7 +19,7 @@ export interface Diagnostic {
 export type DiagnosticSink = (diagnostic: Diagnostic, fallBack: () => void) => void;
 
 /** Starts a line, or the outcome of a stage. Pulumi prints its own label. */
-const WARNING_LABEL = /(?<=^|… |; )warning: /;
+const WARNING_LABEL = /(?<=^|… )warning: /;
 /** Previews capitalise what loses data or stops pods. */
 const DESTRUCTIVE = /\b(ERASED|REBOOTED)\b/;
 

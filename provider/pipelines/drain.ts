@@ -39,7 +39,7 @@ async function uncordonAfter(operation: Operation, error: MkeError): Promise<Mke
     try {
         return withFate(error, `Node ${nodeName} ${await undoCordon(operation)}.`);
     } catch (reason) {
-        log.line(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
+        log.line(`warning: Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
         return withFate(error, `Node ${nodeName} stays cordoned.`);
     }
 }

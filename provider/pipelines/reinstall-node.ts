@@ -145,7 +145,7 @@ async function rollBack(
         return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {
         const why = messageOf(error);
-        operation.log.line(`the old settings could not be restored: ${why}`, "quiet");
+        operation.log.line(`warning: the old settings could not be restored: ${why}`, "quiet");
         return withAdvice(cause, `Its old settings could not be restored: ${why.split("\n", 1).join()}.`);
     }
 }

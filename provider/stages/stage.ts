@@ -60,9 +60,9 @@ export function nothingToDo(why: string): SpecialEnd {
     return { text: `skipped: ${why}`, from: "debug" };
 }
 
-/** The stage is over, and left something that a person should know of. */
+/** The stage has finished, and its outcome appears as a warning on the resource. */
 export function withWarning(text: string): SpecialEnd {
-    return { text, from: "quiet" };
+    return { text: `warning: ${text}`, from: "quiet" };
 }
 
 /** What a stage found that its pipeline goes on with, and what it says. */

@@ -35,7 +35,7 @@ describe("the level of the log", () => {
     it("shows milestones, warnings and failures at normal, but no routine or skipped stages", async () => {
         assert.deepEqual(await told("normal", operation), [
             "c2: joining etcd … voter",
-            "c2: cleaning folders … could not remove /var/lib/k0s",
+            "c2: cleaning folders … warning: could not remove /var/lib/k0s",
             "c2: took the lock",
             "c2: draining … failed",
             "c2: its cluster has ended",
@@ -46,7 +46,7 @@ describe("the level of the log", () => {
 
     it("that is quiet tells warnings and failures", async () => {
         assert.deepEqual(await told("quiet", operation), [
-            "c2: cleaning folders … could not remove /var/lib/k0s",
+            "c2: cleaning folders … warning: could not remove /var/lib/k0s",
             "c2: took the lock",
             "c2: draining … failed",
         ]);
@@ -61,7 +61,7 @@ describe("the level of the log", () => {
             "c2: joining etcd …",
             "c2: joining etcd … voter",
             "c2: cleaning folders …",
-            "c2: cleaning folders … could not remove /var/lib/k0s",
+            "c2: cleaning folders … warning: could not remove /var/lib/k0s",
             "c2: took the lock",
             "c2: draining …",
             "c2: draining … failed",

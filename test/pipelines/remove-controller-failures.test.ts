@@ -158,6 +158,6 @@ describe("a controller's removal that goes wrong", () => {
             },
         });
         await removeC3(world);
-        assert.match(world.lines.join("\n"), /verifying etcd … 2 healthy members; Node w1 is NotReady/);
+        assert.match(world.lines.join("\n"), /verifying etcd … warning: 2 healthy members; Node w1 is NotReady/);
     });
 });

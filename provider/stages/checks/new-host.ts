@@ -26,10 +26,7 @@ export const waitForCloudInit = milestone(
             look,
             interval: 2000,
         });
-        return answer(
-            hasFinished,
-            hasFinished ? undefined : withWarning("warning: it is still running; continuing without it"),
-        );
+        return answer(hasFinished, hasFinished ? undefined : withWarning("it is still running; continuing without it"));
     },
 );
 

@@ -80,7 +80,7 @@ async function marked(operation: Operation, object: EtcdMemberObject, deadline: 
         return undefined;
     } catch (error) {
         if (!(error instanceof TimeoutError)) throw error;
-        return "warning: k0s never marked it as left";
+        return "k0s never marked it as left";
     }
 }
 

@@ -108,6 +108,6 @@ async function orWarn(body: () => Promise<string>): Promise<Outcome> {
         return await body();
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof EngineGoneError) throw error;
-        return withWarning(`warning: incomplete, continuing: ${error.details.what}`);
+        return withWarning(`incomplete, continuing: ${error.details.what}`);
     }
 }

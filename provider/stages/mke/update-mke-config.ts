@@ -71,7 +71,7 @@ async function bringEntry(operation: Operation, decide: DecideHosts, deadline: D
                 return {
                     done: {
                         changed: false,
-                        outcome: withWarning(`warning: ${NO_CONFIG}, so \`spec.hosts\` is not updated`),
+                        outcome: withWarning(`${NO_CONFIG}, so \`spec.hosts\` is not updated`),
                     },
                 };
             const change = decide(config.hosts, { ...inputs, peerAddress });

@@ -9,7 +9,7 @@ export async function withDrainPolicy({ inputs }: Operation, wait: () => Promise
     } catch (error) {
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
         return withWarning(
-            `warning: drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
+            `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
         );
     }
 }

@@ -73,7 +73,7 @@ export class Drain {
             clause("deleted against their disruption budget", this.deleted) +
             clause("not waited for, because the kubelet is unreachable", lost) +
             clause("recreated on the cordoned node and left to stop with it", returned);
-        return left === "" ? evicted : withWarning(`warning: ${evicted}${left}`);
+        return left === "" ? evicted : withWarning(`${evicted}${left}`);
     }
 
     /**

@@ -79,7 +79,10 @@ export const restartReinstalled = milestone(
     ) => {
         const { withoutApi } = await requireRestartable(operation);
         if (withoutApi)
-            operation.log.line("the Kubernetes API is unavailable until this controller has restarted", "quiet");
+            operation.log.line(
+                "warning: the Kubernetes API is unavailable until this controller has restarted",
+                "quiet",
+            );
         begun();
         await (stopped ? start(operation, deadline) : restart(operation, deadline));
     },

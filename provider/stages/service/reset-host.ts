@@ -50,9 +50,7 @@ export const resetHost = milestone(
             .split("\n")
             .slice(-5)
             .forEach((line) => log.line(`  k0s reset: ${line}`, "quiet"));
-        return withWarning(
-            `warning: incomplete reset: k0s reset exited with code ${exitCode}; cleaning up what it left`,
-        );
+        return withWarning(`incomplete reset: k0s reset exited with code ${exitCode}; cleaning up what it left`);
     },
 );
 
@@ -84,7 +82,7 @@ export const forgetMachine = milestone(
 );
 
 function leftBehind(paths: readonly string[]): Outcome {
-    return withWarning(`warning: incomplete reset: could not remove ${paths.join(", ")}`);
+    return withWarning(`incomplete reset: could not remove ${paths.join(", ")}`);
 }
 
 /** Removes what we put on the host beside k0s, and then the marker that names it (safety.md 15). */

@@ -49,7 +49,7 @@ export const checkEtcdUpgrade = stage(
         const missed = clusterFacts.members.filter(({ id }) => !found.some(({ running }) => running?.memberId === id));
         if (!isFirst || missed.length === 0) return undefined;
         const names = missed.map(describeMember).join(", ");
-        return withWarning(`warning: not listed or not reachable, so checked only before its own upgrade: ${names}`);
+        return withWarning(`not listed or not reachable, so checked only before its own upgrade: ${names}`);
     },
 );
 

@@ -26,6 +26,7 @@ describeEngine("what a person sees of an update", (start) => {
         sim.find("w2").stopService();
         await engine.refresh();
         assert.match(ofKind("info"), /drift: k0sworker is not running/);
+        assert.match(ofKind("status"), /refreshed\s*$/);
         assert.doesNotMatch(seen.join(""), /will be updated/);
     });
 

@@ -62,7 +62,7 @@ describe("the way to a new controller", () => {
         const { outcome, lines } = await check({}, {}, ["c4"], { c4: { probe: () => Promise.reject(off) } });
         assert.equal(outcome, "10 paths open");
         assert.deepEqual(lines, [
-            "skipping the reachability check from 10.0.0.4: connecting on 10.0.0.4: no connection to port 22",
+            "warning: skipping the reachability check from 10.0.0.4: connecting on 10.0.0.4: no connection to port 22",
         ]);
     });
 

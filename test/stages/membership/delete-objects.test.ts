@@ -67,7 +67,7 @@ describe("the EtcdMember of a member that left", () => {
 
     it("is deleted in the end although k0s never says so, with a warning", async () => {
         const world = left();
-        assert.equal(warningOf(await remove(world)), "c3 deleted; warning: k0s never marked it as left");
+        assert.equal(warningOf(await remove(world)), "warning: c3 deleted; k0s never marked it as left");
         assert.deepEqual(deletions(world), [DELETED]);
     });
 

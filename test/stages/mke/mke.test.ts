@@ -110,7 +110,7 @@ describe("updating MkeConfig", () => {
         const why = "namespace mke has no MkeConfig, or several and none named mke";
         assert.deepEqual(
             await endOf(world, (operation) => updateMkeConfig(operation, addHost)),
-            withWarning(`warning: ${why}, so \`spec.hosts\` is not updated`),
+            withWarning(`${why}, so \`spec.hosts\` is not updated`),
         );
         assert.deepEqual(await endOf(world, foreseeRegistration), nothingToDo(why));
     });

@@ -7,7 +7,7 @@ import type { Scene } from "./fake-operation";
 /** The words of a stage's end that is a warning. */
 export function warningOf(outcome: Outcome): string {
     const text = typeof outcome === "object" ? outcome.text : "";
-    assert.deepEqual(outcome, withWarning(text));
+    assert.deepEqual(outcome, withWarning(text.replace(/^warning: /, "")));
     return text;
 }
 
