@@ -1,6 +1,4 @@
 import type * as pulumi from "@pulumi/pulumi";
-import type { NodeKind } from "../../provider/model/inputs";
-import { nodeType } from "../../provider/model/owner";
 import { sdk } from "../program-sdk";
 
 interface Component {
@@ -10,19 +8,23 @@ interface Component {
 }
 
 /**
- * The aliases that a node inherits from its component. The engine derives them only if the component's new URN is not in the state, and a
+ * The aliases that the child `<name>-<key>` inherits from its component. The engine derives them only if the component's new URN is not in the state, and a
  * first `up` without the aliases has already stored it there.
  */
-export function inheritedAliases({ name, type, opts }: Component, kind: NodeKind, key: string): pulumi.ResourceOptions {
+export function inheritedAliases(
+    { name, type, opts }: Component,
+    childType: string,
+    key: string,
+): pulumi.ResourceOptions {
     const formerUrn = (alias: string | pulumi.UnwrappedObject<pulumi.Alias>): pulumi.Output<string> => {
         if (typeof alias === "string") return sdk.output(alias);
         const parent = "parent" in alias ? alias.parent : opts?.parent;
         return sdk.createUrn(alias.name ?? name, alias.type ?? type, parent, alias.project, alias.stack);
     };
-    const ofNode = (urn: string): string => {
+    const ofChild = (urn: string): string => {
         const [stack, project, types, ...formerName] = urn.split("::");
-        return [stack, project, `${types}$${nodeType(kind)}`, `${formerName.join("::")}-${key}`].join("::");
+        return [stack, project, `${types}$${childType}`, `${formerName.join("::")}-${key}`].join("::");
     };
-    const aliases = opts?.aliases?.map((alias) => sdk.output(alias).apply(formerUrn).apply(ofNode));
+    const aliases = opts?.aliases?.map((alias) => sdk.output(alias).apply(formerUrn).apply(ofChild));
     return aliases === undefined ? {} : { aliases };
 }

@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../../provider/basics/defined";
+import { nodeType } from "../../provider/model/owner";
 import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
@@ -19,7 +20,7 @@ import { Bootstrap } from "./bootstrap";
 import { confirmOtherControllers, requireNamedControllers } from "./empty-control-plane";
 import { validateComponent, validMinimum } from "./validate";
 
-const TYPE = "mke:index:ControlPlane";
+export const CONTROL_PLANE_TYPE = "mke:index:ControlPlane";
 
 /** Controller inputs that apply to all hosts unless a host overrides them. */
 type ControllerInputs = Omit<MkeControllerNodeArgs, "host" | "cluster" | "onLastController">;
@@ -94,7 +95,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         if (isEmpty) requireNamedControllers(name, args.cluster?.controllers);
         // Its nodes inherit these options.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
-        super(TYPE, name, {}, opts);
+        super(CONTROL_PLANE_TYPE, name, {}, opts);
         const {
             hosts,
             machine,
@@ -162,7 +163,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 sdk.mergeOptions(own, {
                     parent: this,
                     dependsOn: before(),
-                    ...inheritedAliases({ name, type: TYPE, opts }, "controller", key),
+                    ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeType("controller"), key),
                 }),
             );
             nodes.set(key, node);

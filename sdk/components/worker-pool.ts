@@ -1,4 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
+import { nodeType } from "../../provider/model/owner";
 import { unavailableLimit } from "../../provider/model/pool";
 import type { MkeWorkerNodeArgs } from "../args";
 import { Dependents } from "../dependents";
@@ -13,7 +14,7 @@ import { driftOf } from "./drift";
 import { type Hosts, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
 import { validateComponent } from "./validate";
 
-const TYPE = "mke:index:WorkerPool";
+export const POOL_TYPE = "mke:index:WorkerPool";
 
 /** Worker inputs that apply to all hosts unless a host overrides them. */
 type WorkerInputs = Omit<MkeWorkerNodeArgs, "host" | "cluster" | "pool">;
@@ -51,7 +52,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
 
     constructor(name: string, args: MkeWorkerPoolArgs, opts?: pulumi.ComponentResourceOptions) {
         validateComponent("worker", name, args);
-        super(TYPE, name, {}, opts);
+        super(POOL_TYPE, name, {}, opts);
         const { hosts, machine, maxUnavailable, strategy, ...shared } = args;
         const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
         const inPlace = strategy === "in-place";
@@ -74,7 +75,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             const options = sdk.mergeOptions(own, {
                 parent: this,
                 dependsOn: before(),
-                ...inheritedAliases({ name, type: TYPE, opts }, "worker", key),
+                ...inheritedAliases({ name, type: POOL_TYPE, opts }, nodeType("worker"), key),
             });
             nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
         }

@@ -2,18 +2,30 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../../provider/basics/defined";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "../args";
-import { MkeControlPlane, type MkeControlPlaneArgs } from "../components/control-plane";
+import { inheritedAliases } from "../components/aliases";
+import { CONTROL_PLANE_TYPE, MkeControlPlane, type MkeControlPlaneArgs } from "../components/control-plane";
 import { validateCluster } from "../components/validate";
-import { MkeWorkerPool, type MkeWorkerPoolArgs } from "../components/worker-pool";
+import { MkeWorkerPool, type MkeWorkerPoolArgs, POOL_TYPE } from "../components/worker-pool";
 import { sdk } from "../program-sdk";
 
 export const CLUSTER_TYPE = "mke:index:Cluster";
 
+/** Resource options of one node. */
+interface NodeOptionsArgs {
+    /** Former URNs of the node, after its key or its pool was renamed. Default: none. */
+    aliases?: string[];
+}
+
+interface WithOptions {
+    /** Resource options of this node. Default: none. */
+    opts?: NodeOptionsArgs;
+}
+
 /** A controller. Each input replaces the control plane's input of the same name. */
-type ControllerArgs = Omit<MkeControllerNodeArgs, "cluster" | "onLastController">;
+interface ControllerArgs extends Omit<MkeControllerNodeArgs, "cluster" | "onLastController">, WithOptions {}
 
 /** A worker. Each input replaces the pool's input of the same name. */
-type WorkerArgs = Omit<MkeWorkerNodeArgs, "cluster" | "pool">;
+interface WorkerArgs extends Omit<MkeWorkerNodeArgs, "cluster" | "pool">, WithOptions {}
 
 /** The controllers, and the inputs that they share. */
 interface ControlPlaneArgs extends Omit<MkeControlPlaneArgs, "hosts" | "machine"> {
@@ -50,16 +62,25 @@ export class Cluster extends sdk.ComponentResource {
         validateCluster(name, args);
         super(CLUSTER_TYPE, name, {}, opts);
         const { controlPlane, pools = {}, exportKubeconfig = false, ...shared } = args;
-        // The engine passes these on by itself, but the components must know of them to refuse a skipped removal.
-        const options = {
+        const optionsOf = (childType: string, key: string): pulumi.ComponentResourceOptions => ({
             parent: this,
+            ...inheritedAliases({ name, type: CLUSTER_TYPE, opts }, childType, key),
+            // The engine passes these on by itself, but the components must know of them to refuse a skipped removal.
             ...defined({ deletedWith: opts.deletedWith }),
             ...(opts.retainOnDelete === true && { retainOnDelete: true }),
-        };
-        const plane = new MkeControlPlane(`${name}-controller`, { ...shared, ...controlPlane }, options);
+        });
+        const plane = new MkeControlPlane(
+            `${name}-controller`,
+            { ...shared, ...controlPlane },
+            optionsOf(CONTROL_PLANE_TYPE, "controller"),
+        );
         const workers = Object.entries(pools).map(
             ([key, pool]) =>
-                new MkeWorkerPool(`${name}-${key}`, { ...shared, ...pool, cluster: plane.cluster }, options),
+                new MkeWorkerPool(
+                    `${name}-${key}`,
+                    { ...shared, ...pool, cluster: plane.cluster },
+                    optionsOf(POOL_TYPE, key),
+                ),
         );
         this.outputs = {
             members: plane.members,

@@ -9,7 +9,7 @@ import { root } from "../../world/support/root";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { BALANCED, installed, sharedInputs } from "./edits";
 import { Cloud, Machine } from "./machines";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type Scene, writesIn } from "./scene";
 
 const PLUGIN = join(root, "dist/sdk/plugin");
 const schema = JSON.parse(readFileSync(join(PLUGIN, "schema.json"), "utf8")) as {
@@ -21,10 +21,10 @@ const schema = JSON.parse(readFileSync(join(PLUGIN, "schema.json"), "utf8")) as 
 class Cluster extends pulumi.ComponentResource {
     declare readonly kubeconfig: pulumi.Output<string | undefined>;
 
-    constructor(args: object, opts: pulumi.ComponentResourceOptions = {}) {
+    constructor(args: object, opts: pulumi.ComponentResourceOptions = {}, name = "prod") {
         super(
             "mke:index:Cluster",
-            "prod",
+            name,
             { ...args, kubeconfig: undefined },
             { ...opts, version: schema.version },
             true,
@@ -85,6 +85,30 @@ describeEngine("the component for other languages", (start) => {
             assert.ok(!(await engine.stateFiles()).includes(secret));
         await assert.rejects(engine.up(program([], false)), /protected/);
         assert.deepEqual(installed(scene), ["c1", "w1"]);
+    });
+
+    it("keeps its nodes if an alias is added after a refused rename of a pool or of the cluster @long", async () => {
+        const scene = await withPlugin(start(["w1"], BALANCED));
+        const { engine, sim } = scene;
+        const up = (...args: ConstructorParameters<typeof Cluster>) => engine.up(async () => void new Cluster(...args));
+        const renamed = (aliases: string[]): object => ({
+            ...argsOf(scene, []),
+            pools: {
+                web: { ...sharedInputs(scene), hosts: { w1: { host: sim.find("w1").address, opts: { aliases } } } },
+            },
+        });
+        await up(argsOf(scene, ["w1"]));
+        const since = sim.events.length;
+
+        const [, alias = ""] = /aliases: \["(.+?)"\]/.exec(await up(renamed([])).then(() => "", String)) ?? [];
+        assert.equal(alias, await engine.urnOf("prod-pool-w1"));
+        assert.ok(schema.types["mke:index:Worker"]?.properties["opts"], "the advice names an input that SDKs lack");
+        await up(renamed([alias]));
+
+        await assert.rejects(up(renamed([]), {}, "live"), /aliases/);
+        await up(renamed([]), { aliases: [{ name: "prod" }] }, "live");
+        assert.deepEqual(await engine.names("Node"), ["live-controller-a", "live-web-w1"]);
+        assert.doesNotMatch(writesIn(sim, since).join(), /reset|service/);
     });
 
     it("stops removing workers at Ctrl-C @long", async () => {

@@ -78,6 +78,19 @@ describe("the inputs of a component", () => {
         );
     });
 
+    it("cause a warning if `machine` returns an unknown field", async () => {
+        startMocks();
+        const warn = mock.method(sdk.log, "warn", () => Promise.resolve());
+        try {
+            await known(
+                pool({ hosts: ["10.0.3.1"], machine: () => ({ triggers: [1], nodeName: "a", taints: [] }) }).drift,
+            );
+            assert.match(String(warn.mock.calls[0]?.arguments[0]), /`machine` returned taints, but only host/);
+        } finally {
+            warn.mock.restore();
+        }
+    });
+
     it("only cause a warning if an earlier release deployed with them", async () => {
         const registered = startMocks();
         const warn = mock.method(sdk.log, "warn", () => Promise.resolve());
