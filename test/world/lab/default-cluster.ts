@@ -41,7 +41,7 @@ export interface DefaultCluster {
     readonly workers: readonly Machine[];
     readonly release: Release;
     /** These override the inputs of the components. */
-    readonly controlPlane?: Pick<MkeControlPlaneArgs, "backup" | "maintenance" | "drain">;
+    readonly controlPlane?: Partial<MkeControlPlaneArgs>;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
 
@@ -96,7 +96,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 }
 
 /** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, the host's conntrack limit stays, and CoreDNS exits gracefully. */
-export async function defaultConfig(): Promise<K0sConfig> {
+export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
     const config = parseDocument(await machines.textOf("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
@@ -104,8 +104,13 @@ export async function defaultConfig(): Promise<K0sConfig> {
     config.setIn(["spec", "network"], {
         coreDNS: { patches: [GRACEFUL_COREDNS] },
         kubeProxy: { conntrack: { maxPerCore: 0 } },
-        nodeLocalLoadBalancing: { enabled: true, type: "Traefik", traefik: { imagePullPolicy: "Never" } },
+        nodeLocalLoadBalancing: {
+            enabled: externalAddress === undefined,
+            type: "Traefik",
+            traefik: { imagePullPolicy: "Never" },
+        },
     });
+    if (externalAddress !== undefined) config.setIn(["spec", "api"], { externalAddress });
     return config.toJS() as K0sConfig;
 }
 

@@ -42,11 +42,7 @@ export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
 export function clusterProgram(
     { controllers, workers, nodeLocal, isKeyedByPosition = false }: Layout,
     k0s: K0sBinary,
-    {
-        backup = {},
-        maintenance,
-        ...inputs
-    }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup" | "maintenance"> = {},
+    { backup = {}, ...inputs }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup"> = {},
 ): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(
@@ -65,7 +61,6 @@ export function clusterProgram(
             hosts: hostsOf(controllers),
             bootstrap: true,
             backup,
-            ...(maintenance && { maintenance }),
             onDestroy: "reset",
             k0sConfig: await clusterConfig(nodeLocal),
             installFlags: CONTROLLER_FLAGS,
