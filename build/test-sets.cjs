@@ -4,10 +4,11 @@
  * Which tests each command runs, of all but those of `test/may-be-skipped.json`:
  *
  * - `npm run test:fast`: the files that load no simulation, no engine and no real program of the machine.
- * - `npm test`: all tests that do not have `@long` in their names.
- * - `npm run test:long`: those that have it.
+ * - `npm test`: those, the adapters, single operations on a simulated cluster, and a few runs of the Pulumi engine.
+ * - `npm run test:integration`: the remaining files: scenarios of many operations, upgrades and restores.
+ * - `npm run test:long`: the tests with `@long` in their names, which the other commands leave out.
  *
- * What repeats with more cases what another test shows with a few is long. The last two together run everything, each test
+ * A test is long if it repeats with more cases what another shows with a few. The last three commands together run each test
  * once; `npx mocha FILE` runs all of that file.
  */
 const { spawnSync } = require("node:child_process");
@@ -26,6 +27,16 @@ const WORLD = [
     "world/support/real-parts.js",
     "world/support/registry-server.js",
 ];
+
+/** Files that `npm test` leaves to `npm run test:integration`, so that it takes about five minutes on two cores. */
+const INTEGRATION = [
+    /^(scenes|world\/sim)\//,
+    /^operations\/(upgrade|version-checks|reverted-update|restart-triggers|living-node|backups|layout)/,
+    /^(cli\/restore|preview\/live-existing|docs\/sequences)/,
+];
+
+/** Exceptions, so that `npm test` takes a cluster through its life cycle and replaces a node with the real engine. */
+const SMOKE = ["world/sim/life.test.js", "scenes/e2e/replacement.test.js"];
 
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "world/sim/shapes", "scenes/", "world/sim/"];
@@ -83,6 +94,10 @@ function isFast(name) {
     return [...loadedBy(fileOf(name))].every((file) => !world.some((start) => file.startsWith(start)));
 }
 
+function isIntegration(name) {
+    return INTEGRATION.some((pattern) => pattern.test(name)) && !SMOKE.includes(name) && !isFast(name);
+}
+
 /** The names of tests may be in the files of cases that this one loads. */
 function hasLong(name) {
     return [...loadedBy(fileOf(name))].some((file) => sourceOf(file).mentionsLong);
@@ -112,7 +127,8 @@ function runOf(set) {
     if (arguments_.some((argument) => argument.startsWith("dist/"))) return options;
     // A pattern of the command line takes the place of ours.
     const isPicked = arguments_.some((argument) => /^(-[gf]|--f?grep)/.test(argument));
-    const names = allTests().filter({ fast: isFast, usual: () => true, long: hasLong }[set]);
+    const isUsual = (name) => isPicked || !isIntegration(name);
+    const names = allTests().filter({ fast: isFast, usual: isUsual, integration: isIntegration, long: hasLong }[set]);
     return {
         ...options,
         spec: (set === "long" ? safetyFirst(names) : names).map((name) => `dist/test/${name}`),

@@ -42,6 +42,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],
         ["npm test", ci("tests npm test")],
+        ["npm run test:integration", ci("tests npm run test:integration")],
         ["npm run test:long", ci("tests npm run test:long")],
         [
             "npx --no-install mocha dist/test/lock/lock.test.js",

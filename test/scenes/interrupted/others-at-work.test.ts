@@ -58,7 +58,7 @@ describe("while somebody else works on a cluster", function () {
     };
 
     const OF_WORKERS = ["a repair", "a rebuild", "a removal"];
-    /** What a controller shows is not shown twice by each `npm test`. */
+    /** What a controller shows is not shown twice by each `test:integration`. */
     const tagOf = (name: string): string => (name === "w1" ? " @long" : "");
 
     const changes = (): SimEvent[] =>

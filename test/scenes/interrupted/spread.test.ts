@@ -5,7 +5,7 @@ import { spread } from "./spread";
 const momentsOf = (...all: string[]) => all.map((what) => ({ what, nth: 1 }));
 const wordsOf = (moments: readonly { readonly what: string }[]): string[] => moments.map(({ what }) => what);
 
-describe("the changes at which `npm test` kills operations", () => {
+describe("the changes at which `test:integration` kills operations", () => {
     it("are of every kind, whichever machine they are about, each in the first operation that makes it", () => {
         const choose = spread();
         const first = momentsOf("a", "start on w1", "etcd at 10.77.0.12", "etcd at 10.77.0.13");

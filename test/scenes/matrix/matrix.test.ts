@@ -43,7 +43,7 @@ function describeCells(title: string, cells: readonly DocumentCell[]): void {
     });
 }
 
-/** Of states in which all is refused, each scenario has one for each kind of node in `npm test`: in the others only the verdict differs. */
+/** Of states in which all is refused, each scenario has one for each kind of node in `test:integration`: in the others only the verdict differs. */
 function repeatedRefusals(cells: readonly DocumentCell[]): ReadonlySet<DocumentCell> {
     const refused = statesOf(cells).filter((state) => state.every(({ words }) => words.startsWith("report, fail")));
     const scenarioOf = ([cell]: readonly DocumentCell[]): string => `${cell?.kind} ${cell?.scenario}`;

@@ -39,7 +39,8 @@ describe(".ci/run", () => {
         npm: Readonly<Record<string, string>>,
         more = {},
     ): { readonly status: number | null; readonly lines: string[] } {
-        const cases = Object.entries(npm).map(([args, body]) => `"${args}"*) ${body} ;;`);
+        const commands = { "run test:integration": "echo '0 passed, 0 failed'", ...npm };
+        const cases = Object.entries(commands).map(([args, body]) => `"${args}"*) ${body} ;;`);
         program("npm", `case "$*" in ${cases.join(" ")} esac`);
         const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder, ...more };
         const { status, stdout } = spawnSync("bash", [join(folder, ".ci", "run")], { env, encoding: "utf8" });
@@ -49,12 +50,13 @@ describe(".ci/run", () => {
     it("sums up tests and commands in its last line, and says before it how long each phase took", () => {
         const { status, lines } = run({
             test: "echo 'list'; echo '900 passed, 0 failed, 7 skipped'",
+            "run test:integration": "echo '1000 passed, 0 failed'",
             "run test:long": "echo '40 passed, 0 failed'",
             "run test:package": "echo '22 passed, 0 failed'",
             "run -s fuzz": "echo '11 passed, 1 failed'; exit 1",
         });
         assert.equal(status, 0);
-        assert.equal(lines.at(-1), "978 passed, 0 failed, 7 skipped");
+        assert.equal(lines.at(-1), "1978 passed, 0 failed, 7 skipped");
         assert.ok(lines.some((line) => /^reported, not counted: .* fuzz$/.test(line)));
         assert.match(lines.at(-2) ?? "", /^ +\d+ s {2}npm run test:long$/);
         assert.ok(lines.some((line) => / s {2}npm test$/.test(line)));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../support/root";
@@ -14,7 +14,11 @@ describe("the sets of tests", () => {
     it("are one whole: what `npm test` leaves out by name is what `npm run test:long` picks by name", () => {
         const [usual, long] = [runOf(".mocharc.cjs"), runOf("build/long.mocharc.cjs")];
         assert.deepEqual([usual.invert, long.invert, usual.grep], [true, false, long.grep]);
-        const withLong = usual.spec.filter((file) => readFileSync(join(root, file), "utf8").includes(usual.grep));
+        const integration = runOf("build/integration.mocharc.cjs");
+        assert.deepEqual([integration.invert, integration.grep], [true, long.grep]);
+        const withLong = [...usual.spec, ...integration.spec].filter((file) =>
+            readFileSync(join(root, file), "utf8").includes(usual.grep),
+        );
         // These two get the names of their long tests from files that they load.
         const indirect = ["dist/test/scenes/bootstrap/bootstrap.test.js", "dist/test/adapters/host/probe.test.js"];
         assert.deepEqual(
@@ -33,9 +37,19 @@ describe("the sets of tests", () => {
     });
 
     it("hold no file that belongs to a command of its own, and each of the others once", () => {
+        const spec = [".mocharc.cjs", "build/integration.mocharc.cjs"].flatMap((file) => runOf(file).spec);
+        const all = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
+            .filter((name) => name.endsWith(".test.ts") && !/^(world\/lab|scenes\/package)\//.test(name))
+            .map((name) => `dist/test/${name.replace(/ts$/, "js")}`);
+        assert.deepEqual(spec.sort(), all.sort());
+    });
+
+    it("run every fast file in `npm test`", () => {
         const { spec } = runOf(".mocharc.cjs");
-        assert.equal(new Set(spec).size, spec.length);
-        assert.ok(!spec.some((file) => /world\/lab\/|scenes\/package\//.test(file)));
+        assert.deepEqual(
+            runOf("build/fast.mocharc.cjs").spec.filter((file) => !spec.includes(file)),
+            [],
+        );
     });
 
     it("call fast what loads neither simulation nor engine, nor asks what the machine has", () => {
