@@ -90,7 +90,10 @@ describeEngine("the component for other languages", (start) => {
     it("keeps its nodes if an alias is added after a refused rename of a pool or of the cluster @long", async () => {
         const scene = await withPlugin(start(["w1"], BALANCED));
         const { engine, sim } = scene;
-        const up = (...args: ConstructorParameters<typeof Cluster>) => engine.up(async () => void new Cluster(...args));
+        const up = (...args: ConstructorParameters<typeof Cluster>) =>
+            engine.up(async () => {
+                new Cluster(...args);
+            });
         const renamed = (aliases: string[]): object => ({
             ...argsOf(scene, []),
             pools: {
