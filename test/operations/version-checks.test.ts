@@ -100,11 +100,12 @@ describe("the checks of an upgrade", function () {
         ["v1.36.3", true],
         ["v1.36.4", false],
     ] as const) {
-        it(`${warns ? "warns" : "is silent"} if a cluster that never pulls has kube-proxy ${tag} for ${NEXT_PATCH}`, async () => {
+        it(`${warns ? "warns" : "does not warn"} of images if a cluster that never pulls has kube-proxy ${tag} for ${NEXT_PATCH}`, async () => {
             await start({}, { images: { default_pull_policy: "Never", pause: { version: "3.9" } } });
             sim.find("c1").files.write("/var/lib/k0s/images/a.tar", `quay.io/k0sproject/kube-proxy:${tag}`);
-            const warnings = await warningsOf(await upgrader(NEXT_PATCH));
-            assert.match(warnings, warns ? /^[^\n]*no kube-proxy image for k0s v1\.36\.4[^\n]*$/ : /^$/);
+            const warnings = (await warningsOf(await upgrader(NEXT_PATCH))).split("\n");
+            assert.match(warnings.pop() ?? "", /the Kubernetes API is unavailable until this controller has restarted/);
+            assert.match(warnings.join("\n"), warns ? /^[^\n]*no kube-proxy image for k0s v1\.36\.4[^\n]*$/ : /^$/);
         });
     }
 });
