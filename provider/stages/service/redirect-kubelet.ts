@@ -39,7 +39,7 @@ export async function planRedirect(
     deadline: Deadline,
 ): Promise<Readonly<Record<"path" | "kubeconfig" | "server", string>> | undefined> {
     const { target, cluster, inputs } = operation;
-    if (!shareAddress([lost.host], await controllerAddresses(operation))) {
+    if (!shareAddress([lost.host], await replaceableAddresses(operation))) {
         const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
         if (isOpen) return undefined;
         // Node-local load balancing excludes an external load balancer.
@@ -56,8 +56,8 @@ export async function planRedirect(
     return { path, kubeconfig, server };
 }
 
-/** Addresses of current controllers, and of those that pulumi-mke removed. */
-async function controllerAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
+/** Addresses of etcd members and of removed controllers. Not `controllerAddresses`, which may include a floating IP. */
+async function replaceableAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
     const removed = removedIn(await cluster.kube.clusterAnnotations());
     return [
         ...clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
