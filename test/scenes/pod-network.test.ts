@@ -7,7 +7,7 @@ import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { RESOURCES } from "../world/sim/model/store";
 import { checked, created, programOf } from "../world/sim/program-of";
 import { StatusError } from "../world/sim/servers/api-request";
-import { newRun, worker } from "../world/support/provider";
+import { controller, newRun, worker } from "../world/support/provider";
 
 describe("a worker's pod network", () => {
     const QUICK = { timeouts: { ready: 2 } };
@@ -143,8 +143,18 @@ describe("a worker's pod network", () => {
         assert.ok(!sim.events.some(({ what }) => what === "release-pod-addresses"));
     });
 
+    for (const [kind, provider] of Object.entries({ worker, controller })) {
+        it(`loses the route that shadows it when a host that was reset joins as a ${kind}`, async () => {
+            sim.find("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
+            await created(provider, programOf(sim, "w1", { timeouts: { ready: 30 } }));
+            assert.deepEqual(sim.find("w1").routes, ["10.244.0.0/24"]);
+        });
+    }
+
     it("fails a join if the host cannot reach its own pod", async () => {
-        sim.find("w1").routes = ["10.244.1.0/24"];
+        sim.onEvent(() => {
+            sim.find("w1").routes = ["10.244.1.0/24"];
+        });
         await assert.rejects(join(QUICK), /cannot reach a pod on its own Node/);
     });
 

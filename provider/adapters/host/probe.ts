@@ -301,9 +301,9 @@ function programFiles(record: ProbeRecord): NonNullable<HostFacts["files"]> {
 
 function podNetwork(record: ProbeRecord): PodNetwork | undefined {
     const config = record.base64("router-config-b64");
-    if (config === undefined) return undefined;
-    const { ranges = [] } = parseRouterConfig(config.toString()) ?? {};
     const routes = record.all("router-route").filter(isCidr);
+    if (config === undefined) return routes.length > 0 ? { ranges: [], gateways: [], routes } : undefined;
+    const { ranges = [] } = parseRouterConfig(config.toString()) ?? {};
     return { ranges, gateways: record.all("router-gateway").filter(isCidr), ...(routes.length > 0 && { routes }) };
 }
 

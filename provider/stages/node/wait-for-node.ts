@@ -1,5 +1,5 @@
 import type { Deadline, Look, WaitOptions } from "../../basics/deadline";
-import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
+import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network";
 import { regressions } from "../../decide/state/health";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
 import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
@@ -105,6 +105,8 @@ async function untilReady(
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const wait = { stage: STAGE, deadline };
     let node = await untilNodeReady(operation, { ...wait, ...patience });
+    // A host that was reset has only routes left. `checkPodNetwork` skips it, because its new cluster may assign no pod CIDRs.
+    if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
     await waitForPods(operation, node, wait, async (hasStartedPod) => {
         if (!mayBeStale(operation)) return;
         await confirmKubelet(operation, wait, hasStartedPod);

@@ -17,3 +17,25 @@ chmod +x /run/fake/ip`;
         assert.deepEqual(seen, ["addr del 10.244.1.1/24 dev kube-bridge"]);
     });
 });
+
+describeHosts("probing a host's pod routes", () => {
+    for (const [file, isReported] of [
+        ["10-kuberouter.conflist", true],
+        ["", true],
+        ["10-calico.conflist", false],
+    ] as const) {
+        it(`${isReported ? "reports" : "ignores"} them with ${file || "no CNI configuration"}`, () => {
+            const setup = `cat >/run/fake/ip <<'END OF IP'
+#!/bin/sh
+[ "$*" != '-4 route show proto 17' ] || echo '10.244.3.0/24 via 10.77.0.16 dev eth0'
+END OF IP
+chmod +x /run/fake/ip
+mkdir -p /etc/cni/net.d
+${file && `echo {} >/etc/cni/net.d/${file}`}`;
+            const values = { DATA_DIR: "/var/lib/k0s", K0S: "/run/none", KUBELET_ROOT_DIR: "", MARKER: "/run/none" };
+            const { said, exitCode, stderr } = inNamespace("probe", values, setup, "");
+            assert.equal(exitCode, 0, stderr);
+            assert.equal(said.includes("router-route\t10.244.3.0/24\n"), isReported);
+        });
+    }
+});

@@ -128,8 +128,13 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
 
         const id = await clusterIdSeenFrom(c4);
         const archive = readdirSync(folder.path).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
+        const cidrOf = (node: Machine) => on(c4, `k0s kubectl get node ${node.name} -o jsonpath='{.spec.podCIDR}'`);
+        const [cidr5, cidr6] = [await cidrOf(c5), await cidrOf(c6)];
         await Promise.all(cluster.controllers.map((machine) => on(machine, "systemctl stop k0scontroller")));
         await timed("the second restore", () => restore(archive, id, "--k0s-binary", cluster.release.k0s.localPath));
+        // The reset left a route to one of the two CIDRs. With both, c5's next CIDR is shadowed whichever controller joins first.
+        assert.ok((await on(c5, "ip route show proto 17")).includes(cidr6));
+        await on(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
         await upWithRefresh("the return to the old version");
         for (const machine of [...cluster.controllers, ...cluster.workers])
             assert.ok((await on(machine, "k0s status")).includes(cluster.release.k0s.version), machine.name);

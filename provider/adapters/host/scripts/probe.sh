@@ -419,12 +419,13 @@ program_files() {
         done
 }
 
-# Only if kube-router's configuration is in force: the runtime uses the first file, and Multus delegates to the next.
+# Skipped if another CNI's configuration is in force: the runtime uses the first file, and Multus delegates to the next.
+# A host without any may still have kube-router's routes, which `k0s reset` leaves.
 pod_network() {
     for file in /etc/cni/net.d/*.conf*; do
         case $file in *multus*) ;; *) break ;; esac
     done
-    [ "$file" = /etc/cni/net.d/10-kuberouter.conflist ] || return 0
+    [ "$file" = /etc/cni/net.d/10-kuberouter.conflist ] || [ ! -e "$file" ] || return 0
     say_file router-config-b64 "$file"
     have ip || return 0
     { ip -o addr show dev kube-bridge scope global 2>/dev/null || true; } | while read -r _ _ _ address _; do
