@@ -1,5 +1,5 @@
 import type { SimCluster } from "../k0s/cluster";
-import { NODE_LEASES } from "../k0s/kubelet";
+import { type Kubelet, NODE_LEASES } from "../k0s/kubelet";
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { ApiResponse, ApiTarget } from "./api-request";
 
@@ -14,13 +14,25 @@ export function withRenewals(
     const renewed = (lease: KubeObject): KubeObject => {
         const { name } = lease.metadata;
         const controller = cluster.lease(name);
-        const renewedAt = cluster.kubelets.get(name)?.renewedAt ?? (controller && cluster.renewedAt(controller));
+        const kubelet = cluster.kubelets.get(name);
+        const renewedAt = kubelet?.renewedAt ?? (controller && cluster.renewedAt(controller));
         if (renewedAt === undefined) return lease;
-        const renewTime = new Date(timeOf(renewedAt)).toISOString().replace(/Z$/, "000Z");
+        const time = kubelet?.running === true ? monotonic(kubelet, renewedAt, timeOf(renewedAt)) : timeOf(renewedAt);
+        const renewTime = new Date(time).toISOString().replace(/Z$/, "000Z");
         return { ...lease, spec: { ...lease.spec, renewTime } };
     };
     const { status, content } = response;
     if (typeof content === "string") return response;
     if (!("items" in content)) return { status, content: renewed(content as KubeObject) };
     return { status, content: { ...content, items: (content.items as KubeObject[]).map(renewed) } };
+}
+
+const lastServed = new WeakMap<Kubelet, { readonly second: number; readonly time: number }>();
+
+/** Timestamps show simulated ages, which grow faster than real time. Without this, a renewal could seem older than the one before. */
+function monotonic(kubelet: Kubelet, second: number, shifted: number): number {
+    const last = lastServed.get(kubelet);
+    const time = last === undefined ? shifted : Math.max(shifted, last.time + (second > last.second ? 1 : 0));
+    lastServed.set(kubelet, { second, time });
+    return time;
 }
