@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "../model/topics";
+import { stopIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
 import { LockError, messageOf, TimeoutError } from "./errors";
 import { firstLine } from "./text";
@@ -64,6 +65,8 @@ export interface WaitOptions<T> {
      * such a wait ends soon, with an EngineGoneError; the next run waits again.
      */
     readonly seesItThrough?: true;
+    /** Ctrl-C aborts a wait with a CancelledError until the node's first change. This extends that to a change that the caller rolls back. */
+    readonly isReversible?: boolean;
 }
 
 /** `topic`: of what was seen, for the error, where no other one is given. */
@@ -91,6 +94,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         await sleep(
             Math.min(pollInterval({ waited: now - started, lastPoll: now - polled }, options), deadline.remaining),
         );
+        if (options.seesItThrough !== true) stopIfCancelled(options.stage, options);
     }
 }
 

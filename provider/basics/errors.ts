@@ -70,6 +70,9 @@ export class RefusedError extends MkeError {
 /** The host has changed since it was probed, and nothing was installed yet. The operation plans again. */
 export class HostChangedError extends RefusedError {}
 
+/** The user has pressed Ctrl-C (safety.md 18). */
+export class CancelledError extends RefusedError {}
+
 /** A file on the machine that runs Pulumi cannot be read or written. */
 export class LocalFileError extends MkeError {
     readonly retryable = false;

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
+import { beginChange } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
 import { CommandError, TimeoutError } from "../basics/errors";
@@ -117,6 +118,7 @@ export async function runCommands(
     { stage, input, limit, advice }: CommandList,
     deadline: Deadline,
 ): Promise<string> {
+    beginChange(stage);
     const failure = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
         const name = `${input}[${index}]`;

@@ -1,3 +1,4 @@
+import { beginChange, noteChange } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { memberIdToHex } from "../model/cluster";
@@ -45,6 +46,7 @@ async function write(
     { host, record, onHost = record }: Recording,
     deadline: Deadline,
 ): Promise<void> {
+    beginChange(RECORDING);
     await operation.held.record(record);
     if (host !== undefined) await markHost(host, onHost, deadline);
 }
@@ -72,6 +74,7 @@ export async function markHost(
 ): Promise<void> {
     const { progress } = operation;
     if (record === undefined) await takeOverRecord(operation);
+    noteChange();
     const wasChanged = progress.hostChanged;
     // Where the end of the writing is not seen, the marker may be there.
     progress.hostChanged = true;

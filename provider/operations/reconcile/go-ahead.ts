@@ -1,4 +1,5 @@
 /** The last check before a node is changed. A node may have queued for minutes, while the run was cancelled or went wrong. */
+import { inCancelScope } from "../../basics/cancel-scope";
 import { refusedBy } from "../../decide/plans/refusal";
 import { refuseAfterCancel } from "../../decide/plans/run-guards";
 import { kindOf } from "../../model/inputs";
@@ -6,9 +7,21 @@ import { nodeKey } from "../../model/owner";
 import type { Node } from "./session";
 
 /** Call whenever the node's turn has come. An operation that has changed something runs to its end (safety.md 18). */
-export function requireGoAhead({ run, inputs, isUnderway, recheck }: Node, hasBegun: boolean): void {
-    if (hasBegun || isUnderway === true || run.turns.hasRemoved(inputs)) return;
+export function requireGoAhead(node: Node, hasBegun: boolean): void {
+    const { run, inputs, recheck } = node;
+    if (hasBegun || continuesChange(node)) return;
     const refusal = refuseAfterCancel(run.isCancelled) ?? recheck?.();
     if (refusal !== undefined) throw refusedBy(refusal, inputs.host);
     run.turnStarts.set(nodeKey(kindOf(inputs.role), inputs.owner), performance.now());
+}
+
+/** Lets Ctrl-C abort the operation's waits until its first change. */
+export function cancellable<T>(node: Node, operation: () => Promise<T>): Promise<T> {
+    const { begun } = node.progress;
+    const isUnderway = (): boolean => begun || node.progress.hostChanged || continuesChange(node);
+    return inCancelScope({ host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway }, operation);
+}
+
+function continuesChange({ run, inputs, isUnderway }: Node): boolean {
+    return isUnderway === true || run.turns.hasRemoved(inputs);
 }

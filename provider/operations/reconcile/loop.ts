@@ -12,7 +12,7 @@ import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, quietSince, untilEnded } from "../../run/in-flight";
 import { connect } from "./connect";
 import { gatherFacts, type LockFacts } from "./facts";
-import { requireGoAhead } from "./go-ahead";
+import { cancellable, requireGoAhead } from "./go-ahead";
 import { isChanging, leftToLock, recordInLock, underLock } from "./locks";
 import { deadNodeOf, removalOfDead } from "./remove-dead";
 import { type End, Retries, retryAfter } from "./retry-policy";
@@ -23,7 +23,7 @@ import type { Abandon, Round, Task } from "./task";
 
 /** Changes a node. */
 export function reconcile<P extends Plan, T>(node: Node, task: Task<P, T>): Promise<T> {
-    return repeat(node, "change", (session) => changeRound(session, task), task.abandon);
+    return cancellable(node, () => repeat(node, "change", (session) => changeRound(session, task), task.abandon));
 }
 
 /** Inspects a node and changes nothing. */

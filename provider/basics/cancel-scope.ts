@@ -1,0 +1,38 @@
+/** Whether Ctrl-C stops the current operation. It does until the node's first change (safety.md 18). */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { CancelledError } from "./errors";
+
+export interface Cancellable {
+    readonly host: string;
+    readonly isCancelled: () => boolean;
+    /** The operation continues a change that began outside this scope. */
+    readonly isUnderway: () => boolean;
+}
+
+const scopes = new AsyncLocalStorage<Cancellable & { hasChanged: boolean }>();
+
+/** Runs one node's operation. Outside such a scope, the other functions of this module do nothing. */
+export function inCancelScope<T>(operation: Cancellable, run: () => Promise<T>): Promise<T> {
+    return scopes.run({ ...operation, hasChanged: false }, run);
+}
+
+/** Throws after Ctrl-C, unless the node has been changed. `isReversible`: throws even then, and the caller rolls the change back. */
+export function stopIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
+    const scope = scopes.getStore();
+    if (scope?.isCancelled() !== true) return;
+    if (isReversible !== true && (scope.hasChanged || scope.isUnderway())) return;
+    const advice = "Run the command again to continue, or revert the program.";
+    throw new CancelledError({ stage, host: scope.host, what: "the run was cancelled", advice });
+}
+
+/** From here on, the operation runs to its end in spite of Ctrl-C. */
+export function noteChange(): void {
+    const scope = scopes.getStore();
+    if (scope !== undefined) scope.hasChanged = true;
+}
+
+/** Call before a step that may be the node's first change. */
+export function beginChange(stage: string): void {
+    stopIfCancelled(stage);
+    noteChange();
+}
