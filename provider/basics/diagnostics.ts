@@ -1,5 +1,5 @@
 /** Logs that appear on a resource's own row in Pulumi's output. */
-import { levelIn, type Log, prefixedLog } from "./log";
+import { levelIn, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
 import { printable } from "./text";
 
@@ -43,6 +43,10 @@ export function rowLog({ name, urn }: Row, ordinary: "status" | "info"): Log {
             // With `--diff`, Pulumi prints messages without their resources.
             const message = printable((severity === "status" ? "" : `${name}: `) + text.replace(WARNING_LABEL, ""));
             send({ urn, severity, message }, () => plain.line(text, from));
+        },
+        warn(text, stage) {
+            const message = printable(`${name}: ${withStage(text, stage)}`);
+            send({ urn, severity: "warning", message }, () => plain.warn(text, stage));
         },
         status(text) {
             if (level === "normal") send({ urn, severity: "status", message: printable(text) }, () => undefined);

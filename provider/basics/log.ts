@@ -6,8 +6,10 @@ export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
-    /** `from`: the lowest level that shows the line; default `normal`. Warnings and results are `quiet`. */
+    /** `from`: the lowest level that shows the line; default `normal`. Results are `quiet`. */
     line(text: string, from?: LogLevel): void;
+    /** Shown at every level. `stage`: the stage whose outcome the warning is, if any. */
+    warn(text: string, stage?: string): void;
     /** Shows what is running on the resource's row. Absent if the output has no rows. */
     status?(text: string): void;
 }
@@ -18,15 +20,22 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = levelNow(prefix, write),
 ): Log {
-    return {
-        line(text, from = "normal") {
-            if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
-        },
-    };
+    return textLog((text, from = "normal") => {
+        if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
+    });
+}
+
+/** A log for plain text output, which has no severities: a warning is a line with a label. */
+export function textLog(line: Log["line"]): Log {
+    return { line, warn: (text, stage) => line(withStage(`warning: ${text}`, stage), "quiet") };
+}
+
+export function withStage(text: string, stage: string | undefined): string {
+    return stage === undefined ? text : `${stage} … ${text}`;
 }
 
 /** Nobody hears it. */
-export const silentLog: Log = { line: () => undefined };
+export const silentLog: Log = textLog(() => undefined);
 
 /** What the environment asks for; undefined: a word that is no level. */
 export function levelIn(environment: NodeJS.ProcessEnv): LogLevel | undefined {

@@ -42,8 +42,7 @@ export function defragCluster(inputs: LookInputs, seconds: number, asker: Asker)
                 size: Math.max(...report.members.map(({ after }) => after)),
                 quota: etcdQuotaOf(cluster.config),
             };
-            if (isNearlyFull(space))
-                log.line(`warning: the data still fills most of etcd's quota. ${RAISE_QUOTA}`, "quiet");
+            if (isNearlyFull(space)) log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA}`);
             return report;
         };
         const withoutLock = (): Promise<DefragReport> => {
@@ -56,7 +55,7 @@ export function defragCluster(inputs: LookInputs, seconds: number, asker: Asker)
             { ...request, kind: { controlPlane: true }, timeoutSeconds: LOCK_WAIT_SECONDS },
             async (held) => {
                 if ((await etcd.members()).members.length <= 2)
-                    log.line("warning: with fewer than three members, the API pauses meanwhile", "quiet");
+                    log.warn("with fewer than three members, the API pauses meanwhile");
                 return run(false, () => held.stretch(seconds + LEASE_MARGIN_SECONDS));
             },
         ).catch((error: unknown) => {

@@ -134,7 +134,7 @@ export class HeldLease implements HeldLock {
             return true;
         } catch (error) {
             // the API may be away for a while in a join or leave; `prove` tells when it was too long
-            this.log.line(`warning: the lock could not be renewed: ${reasonOf(error)}`, "quiet");
+            this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
     }

@@ -48,8 +48,8 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
     if (!isHalfJoined && isGone(facts) && !(cluster.mke && (await isListedInMke(session, facts)))) return undefined;
     for (const warning of [...refreshWarnings(facts, plan), ...(await leftBehind(session, outs, cluster))])
-        session.log.line(warning, "quiet");
-    for (const warning of await externalWarnings(session, facts)) session.log.line(`warning: ${warning}`, "quiet");
+        session.log.warn(warning);
+    for (const warning of await externalWarnings(session, facts)) session.log.warn(warning);
     if (host !== undefined)
         await warnOfMissingDefaults({ ...session, hostFacts: host, clusterFacts: cluster, nodeName });
     return refreshed(outs, facts, plan);

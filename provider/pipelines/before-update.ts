@@ -138,7 +138,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps:
             ({ log }, { warnings }) =>
             () =>
-                warnings.forEach((warning) => log.line(`warning: ${warning}`, "quiet")),
+                warnings.forEach((warning) => log.warn(warning)),
     },
 ];
 

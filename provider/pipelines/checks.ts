@@ -41,6 +41,9 @@ export async function dryRunChecks<On extends Staged, Context>(
         line(text) {
             if (text.startsWith(WARNING)) warnings.push(text.slice(WARNING.length));
         },
+        warn(text, stage) {
+            if (stage === undefined) warnings.push(text);
+        },
     };
     const silent = { ...subject, log, isDryRun: true };
     for (const { name, needs, reads = [], isExternal = false, steps } of checks) {

@@ -39,7 +39,7 @@ async function uncordonAfter(operation: Operation, error: MkeError): Promise<Mke
     try {
         return withFate(error, `Node ${nodeName} ${await undoCordon(operation)}.`);
     } catch (reason) {
-        log.line(`warning: Node ${nodeName} stays cordoned: ${reasonOf(reason)}`, "quiet");
+        log.warn(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`);
         return withFate(error, `Node ${nodeName} stays cordoned.`);
     }
 }

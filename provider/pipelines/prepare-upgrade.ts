@@ -130,5 +130,5 @@ function onEach(
 }
 
 export function warnNotPrepared(log: Log, why: string): void {
-    log.line(`warning: not checked before the controllers' upgrade, only before its own: ${why}`, "quiet");
+    log.warn(`not checked before the controllers' upgrade, only before its own: ${why}`);
 }

@@ -145,7 +145,7 @@ async function rollBack(
         return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {
         const why = messageOf(error);
-        operation.log.line(`warning: the old settings could not be restored: ${why}`, "quiet");
+        operation.log.warn(`the old settings could not be restored: ${why}`);
         return withAdvice(cause, `Its old settings could not be restored: ${why.split("\n", 1).join()}.`);
     }
 }

@@ -58,7 +58,7 @@ export class Report {
     }
 
     warn(text: string): void {
-        this.log.line(`warning: ${text}`, "quiet");
+        this.log.warn(text);
     }
 
     refused(subject: string, host: string, refusal: Refusal, circumstances: Circumstances): void {

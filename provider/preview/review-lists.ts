@@ -56,10 +56,9 @@ export class ListReview {
     private warnOfRename(host: string): void {
         const [former, inputs] = [this.former.get(host), this.created.get(host)];
         if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;
-        rowLog(rowOf(inputs), "info").line(
-            `warning: ${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
+        rowLog(rowOf(inputs), "info").warn(
+            `${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
-            "quiet",
         );
     }
 
@@ -100,7 +99,7 @@ export class ListReview {
     /** State of earlier releases has no manifest, but the controllers of a component store its hosts. */
     private withoutManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
         for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
-            this.once(pool, `warning: the pool has no hosts: any worker that it still has is ${removalOf("worker")}`);
+            this.warnOnce(pool, `the pool has no hosts: any worker that it still has is ${removalOf("worker")}`);
         const prefix = this.run.program.componentOf(namedBy(olds))?.prefix;
         const own = current.find((group) => group.prefix === prefix && group.isWholeCluster === true);
         if (own === undefined || own.hosts.some(({ host }) => host === undefined)) return [];
@@ -129,7 +128,7 @@ export class ListReview {
                 before.isWholeCluster === true
                     ? '. With `onDestroy: "reset"` that destroys the cluster; otherwise it is refused'
                     : "";
-            this.once(before, `warning: the whole ${what} goes: ${removal}${end}`);
+            this.warnOnce(before, `the whole ${what} goes: ${removal}${end}`);
         }
         if (before.isWholeCluster === true && now?.isWholeCluster === true && hosts.length !== now.hosts.length)
             this.once(now, changeOfVoters(hosts.length, now.hosts.length));
@@ -152,6 +151,10 @@ export class ListReview {
         if (this.isNew(group.prefix + line)) logOf(group).line(line, "quiet");
     }
 
+    private warnOnce(group: DeclaredGroup, warning: string): void {
+        if (this.isNew(group.prefix + warning)) logOf(group).warn(warning);
+    }
+
     private isNew(finding: string): boolean {
         return !this.reported.has(finding) && Boolean(this.reported.add(finding));
     }
@@ -169,10 +172,7 @@ function requireMinimum({ before, now }: GroupChange, minControllers: number | u
     const refusal = refuseShrinking(before.hosts.length, now.hosts.length, minControllers);
     if (refusal !== undefined) throw refusal;
     if (now.hosts.length < minControllers)
-        logOf(now).line(
-            `warning: only an unhealthy controller can leave: ${tooFew(now.hosts.length, minControllers)}`,
-            "quiet",
-        );
+        logOf(now).warn(`only an unhealthy controller can leave: ${tooFew(now.hosts.length, minControllers)}`);
 }
 
 /** The known addresses in a node's `cluster.controllers`. */

@@ -125,14 +125,14 @@ class Review {
             : undefined;
         if (refusal !== undefined) throw refusal;
         const ignored = ignoredVersion(old, news);
-        if (ignored !== undefined) logOf(news).line(`warning: ${ignored}`, "quiet");
+        if (ignored !== undefined) logOf(news).warn(ignored);
         const before =
             kind === "controller" ? new Set([old.host, ...listedIn({ ...old })].map(normalAddress)).size : undefined;
         const outage = outageWarning(expectedDisruption(old, news, changed), {
             before,
             declared: this.votersAround(old, news, []),
         });
-        if (outage !== undefined) logOf(news).line(`warning: ${outage}`, "quiet");
+        if (outage !== undefined) logOf(news).warn(outage);
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(bagOf(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStoredOnly(changed))
@@ -156,10 +156,7 @@ class Review {
         }
         const other = deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherListerOf(old);
         if (other !== undefined)
-            logOf(news).line(
-                `warning: ${old.host} is now listed as ${other}, which will be refused. ${KEEP_KEYS}`,
-                "quiet",
-            );
+            logOf(news).warn(`${old.host} is now listed as ${other}, which will be refused. ${KEEP_KEYS}`);
         await this.planned({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
     }
 

@@ -4,8 +4,7 @@ import { prefixedLog } from "../basics/log";
 import type { Run } from "./run";
 
 const CANCELLED = "Ctrl-C: nodes that have begun will finish, and no other node begins";
-const UNOBSERVED =
-    "warning: in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
+const UNOBSERVED = "in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
 
 /** Makes Ctrl-C stop the operations that have not begun (safety.md 18). */
 export function stopOnCancel(run: Run): void {
@@ -15,5 +14,5 @@ export function stopOnCancel(run: Run): void {
         if (isOperating() && !run.isCancelled) log.line(CANCELLED, "quiet");
         run.isCancelled = true;
     });
-    if (!isObserved) log.line(UNOBSERVED, "quiet");
+    if (!isObserved) log.warn(UNOBSERVED);
 }

@@ -45,10 +45,10 @@ function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
     return Deadline.afterSeconds(seconds, limit({ timeouts, maintenance, drain: { timeout: "drain.timeout" } }));
 }
 
-/** The end of a stage that other levels of the log tell than that of one that did its work. */
+/** An outcome that is logged at another level than the stage's own, or as a warning. */
 export interface SpecialEnd {
     readonly text: string;
-    readonly from: LogLevel;
+    readonly from: LogLevel | "warning";
 }
 
 /** What a stage says when it is over, e.g. `voter`; nothing means `done`. */
@@ -62,7 +62,7 @@ export function nothingToDo(why: string): SpecialEnd {
 
 /** The stage has finished, and its outcome appears as a warning on the resource. */
 export function withWarning(text: string): SpecialEnd {
-    return { text: `warning: ${text}`, from: "quiet" };
+    return { text, from: "warning" };
 }
 
 /** What a stage found that its pipeline goes on with, and what it says. */
@@ -165,7 +165,8 @@ async function logged<E extends End>(
         const end = await tellingProgress(progressLog, name, limit, body);
         const outcome = outcomeOf(end);
         const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
-        log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
+        if (from === "warning") log.warn(`${text} after ${elapsed()}`, name);
+        else log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
         return end;
     } catch (error) {
         log.line(`${name} … failed after ${elapsed()}`, "quiet");

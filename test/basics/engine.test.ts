@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { Deadline, type Look, waitFor } from "../../provider/basics/deadline";
 import { engineAddress, EngineGoneError, requireEngine, twiceInARow } from "../../provider/basics/engine";
 import { withLock } from "../../provider/lock";
-import { silentLog } from "../../provider/basics/log";
+import { textLog, silentLog } from "../../provider/basics/log";
 import { stage } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 import { freePort } from "../world/support/program";
@@ -70,7 +70,7 @@ describe("a provider process", () => {
         const drain = stage("draining", 1, async () => {
             started = true;
         });
-        const log = { line: (text: string): void => void lines.push(text) };
+        const log = textLog((text) => void lines.push(text));
         await assert.rejects(drain({ inputs, log }), (error: Error) => {
             assert.ok(error instanceof EngineGoneError && !error.retryable);
             assert.match(error.message, /^draining: not started, because the Pulumi CLI/);

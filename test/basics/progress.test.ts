@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline, waitFor } from "../../provider/basics/deadline";
-import { silentLog } from "../../provider/basics/log";
+import { type Log, textLog, silentLog } from "../../provider/basics/log";
 import { seldom, tellingProgress } from "../../provider/basics/progress";
 
 const soon = (): Deadline => Deadline.afterSeconds(60);
 
 /** A log that lets a test wait for its lines. */
-function listening(): { readonly log: { line(text: string): void }; readonly next: () => Promise<string> } {
+function listening(): { readonly log: Log; readonly next: () => Promise<string> } {
     const waiting: ((line: string) => void)[] = [];
     return {
-        log: { line: (text) => waiting.splice(0).forEach((hear) => hear(text)) },
+        log: textLog((text) => waiting.splice(0).forEach((hear) => hear(text))),
         next: () => new Promise((resolve) => waiting.push(resolve)),
     };
 }
@@ -52,7 +52,7 @@ describe("the progress of a long wait", () => {
 
     it("is not told of what is over soon, nor after a failure", async () => {
         const lines: string[] = [];
-        const log = { line: (text: string): void => void lines.push(text) };
+        const log = textLog((text) => void lines.push(text));
         assert.equal(await tellingProgress(log, "stopping k0s", soon(), () => Promise.resolve("done"), 1), "done");
         await assert.rejects(
             tellingProgress(log, "stopping k0s", soon(), () => Promise.reject(new Error("broken")), 1),

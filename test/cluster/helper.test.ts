@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
 import { stringify } from "yaml";
+import { textLog } from "../../provider/basics/log";
 import type { Etcd } from "../../provider/adapters/etcd";
 import { Deadline } from "../../provider/basics/deadline";
 import { defined } from "../../provider/basics/defined";
@@ -74,7 +75,7 @@ describe("finding a controller to work through", () => {
             target: undefined,
             pins: { clusterId: CLUSTER_ID },
             openHost,
-            log: { line: (text, from) => (from === "debug" ? details : lines).push(text) },
+            log: textLog((text, from) => (from === "debug" ? details : lines).push(text)),
             clients,
             ...more,
         };

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { utils } from "ssh2";
+import { textLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import { diff } from "../../provider/state/diff";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
@@ -73,7 +74,11 @@ describe("check of the environment", () => {
     it("is followed by an update that names the variable and not its value", () => {
         const lines: string[] = [];
         const news = checked({ environment: { HTTP_PROXY: "http://new" } });
-        const result = diff(stored(), news, { line: (text) => lines.push(text) });
+        const result = diff(
+            stored(),
+            news,
+            textLog((text) => lines.push(text)),
+        );
         assert.deepEqual([result.changes, result.replaces], [true, []]);
         assert.deepEqual(lines, ["will be updated: environment.HTTP_PROXY changed"]);
     });

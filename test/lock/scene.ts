@@ -1,4 +1,5 @@
 import { createRequire } from "node:module";
+import { textLog } from "../../provider/basics/log";
 import { type HeldLock, type LockKind, type LockRequest, withLock } from "../../provider/lock";
 import { FakeClock, FakeLeases } from "./fakes";
 
@@ -87,7 +88,7 @@ export class LockScene {
             kind,
             owner: "org/project/stack/c3",
             timeoutSeconds: 600,
-            log: { line: (text) => this.lines.push(text) },
+            log: textLog((text) => this.lines.push(text)),
             timing: { clock: this.clock },
             ...more,
         };

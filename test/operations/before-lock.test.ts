@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
+import { textLog } from "../../provider/basics/log";
 import type { Kube, LeaseObject } from "../../provider/adapters/kube";
 import { refuse, type Refusal } from "../../provider/decide/plans/refusal";
 import { isChanging, leftToLock } from "../../provider/operations/reconcile/locks";
@@ -22,7 +23,7 @@ describe("a refusal before the lock", () => {
             return holder === undefined ? undefined : ({ holder, annotations: {} } as unknown as LeaseObject);
         };
         const kube = { lease } as Partial<Kube>;
-        const log = { line: (text: string): void => void lines.push(text) };
+        const log = textLog((text) => void lines.push(text));
         return { cluster: { kube }, inputs: { host: "10.0.0.3", role }, log } as unknown as Session;
     };
     /** Whether the decision is left to the lock, as a round asks. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { silentLog } from "../../provider/basics/log";
+import { textLog, silentLog } from "../../provider/basics/log";
 import { refusedBy } from "../../provider/decide/plans/refusal";
 import { decideAdd } from "../../provider/decide/tasks/add";
 import type { Facts, Situation } from "../../provider/decide/tasks/facts";
@@ -101,7 +101,7 @@ describe("planning on facts that may be transient", () => {
             const inputs = { timeouts: { ...TIMEOUTS, ready } };
             const plans = [{ lookAgain: true, lookAgainFor: 60 }];
             await settled(
-                { inputs, log: { line: (line: string) => void lines.push(line) } },
+                { inputs, log: textLog((line: string) => void lines.push(line)) },
                 async () => gathered(),
                 () => plans.pop() ?? { lookAgain: false },
             );
@@ -152,7 +152,7 @@ describe("the log line for a transient state", () => {
             const lines: string[] = [];
             const patience = {
                 inputs: { timeouts: TIMEOUTS },
-                log: { line: (line: string) => void lines.push(line) },
+                log: textLog((line: string) => void lines.push(line)),
             };
             const first = decide(facts(session(), seen));
             assert.ok(first?.lookAgain);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
+import { textLog } from "../../provider/basics/log";
 import { ConnectionError, LockError, RefusedError } from "../../provider/basics/errors";
 import { type Again, Retries, retryAfter } from "../../provider/operations/reconcile/retry-policy";
 import type { Purpose } from "../../provider/operations/reconcile/session";
@@ -10,7 +11,10 @@ const itself = new RefusedError({ stage: "looking", what: "it is this machine" }
 
 async function rounds(ends: readonly Again[], purpose: Purpose = "change") {
     const lines: string[] = [];
-    const retries = new Retries(purpose, { line: (text) => void lines.push(text) });
+    const retries = new Retries(
+        purpose,
+        textLog((text) => void lines.push(text)),
+    );
     for (const end of ends) await retries.wait(end);
     return { lines, known: retries.ownAddresses };
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { describe, it } from "mocha";
+import { textLog } from "../../provider/basics/log";
 import { type Action, InFlight, quietSince, untilEnded } from "../../provider/run/in-flight";
 import { blankHost } from "../decide/build";
 import { trackedNode } from "./tracked-node";
@@ -70,7 +71,10 @@ describe("the registry of operations in flight", () => {
             const c1 = start("remove", "c1");
             const lines: string[] = [];
             let isOver = false;
-            const waiting = inFlight.untilLeft("c1", { line: (text) => lines.push(text) });
+            const waiting = inFlight.untilLeft(
+                "c1",
+                textLog((text) => lines.push(text)),
+            );
             void waiting.then(() => (isOver = true));
             await setImmediate();
             assert.equal(isOver, false);
@@ -147,7 +151,10 @@ describe("waiting for other operations", () => {
     it("logs once which operations it waits for", async () => {
         const names = ["w1", "w2", "w3", "w4", "w5", "w6", "w7"];
         const lines: string[] = [];
-        const waiting = untilEnded(() => names, { line: (text) => lines.push(text) });
+        const waiting = untilEnded(
+            () => names,
+            textLog((text) => lines.push(text)),
+        );
         await setImmediate();
         assert.deepEqual(lines, ["waiting for this run's operations on w1, w2, w3, w4, w5, 2 more"]);
         names.length = 0;

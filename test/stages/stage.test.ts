@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
+import { textLog } from "../../provider/basics/log";
 import type { Deadline } from "../../provider/basics/deadline";
 import { answer, nothingToDo, onlyWhere, stage } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
@@ -7,7 +8,7 @@ import { scene } from "../world/support/fake-operation";
 describe("a stage", () => {
     let lines: string[];
     const { inputs } = scene().operation;
-    const operation = { inputs, log: { line: (text: string): void => void lines.push(text) } };
+    const operation = { inputs, log: textLog((text) => void lines.push(text)) };
     type On = typeof operation;
 
     beforeEach(() => void (lines = []));

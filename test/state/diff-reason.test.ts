@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
+import { textLog } from "../../provider/basics/log";
 import { diff } from "../../provider/state/diff";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
 import { checked, stored } from "../world/support/node-bags";
@@ -9,7 +10,11 @@ const LETTERS = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 describe("the reason of a change", () => {
     function reason(before: Bag, news: Bag): string {
         const lines: string[] = [];
-        diff(stored(checked(before)), news, { line: (text) => lines.push(text) });
+        diff(
+            stored(checked(before)),
+            news,
+            textLog((text) => lines.push(text)),
+        );
         assert.ok(lines.length <= 1);
         return lines[0] ?? "";
     }

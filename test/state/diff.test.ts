@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Log } from "../../provider/basics/log";
+import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, difference, isStoredOnly } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
@@ -221,7 +221,7 @@ describe("diff of what was found", () => {
         after: Bag = {},
     ): { result: ReturnType<typeof diff>; lines: string[] } {
         const lines: string[] = [];
-        const log: Log = { line: (text) => lines.push(text) };
+        const log: Log = textLog((text) => lines.push(text));
         return { result: diff(stored(checked(), found), checked(after), log), lines };
     }
 
@@ -289,7 +289,11 @@ describe("diff never", () => {
         const lines: string[] = [];
         const secret = newSshKey();
         const olds = stored(checked({ connection: { privateKey: secret } }), { drift: ["k0s is stopped"] });
-        diff(olds, checked(), { line: (text) => lines.push(text) });
+        diff(
+            olds,
+            checked(),
+            textLog((text) => lines.push(text)),
+        );
         assert.equal(lines.length, 1);
         for (const line of secret.trim().split("\n")) assert.ok(!lines.join().includes(line));
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { silentLog } from "../../provider/basics/log";
+import { textLog, silentLog } from "../../provider/basics/log";
 import { RefusedError } from "../../provider/basics/errors";
 import { diff } from "../../provider/state/diff";
 import {
@@ -78,7 +78,11 @@ describe("outputs of a later version", () => {
 
     it("are an update, which refuses, and never a replacement, whose create would not", () => {
         const lines: string[] = [];
-        const result = diff(later({ host: "moved elsewhere" }), checked(), { line: (text) => lines.push(text) });
+        const result = diff(
+            later({ host: "moved elsewhere" }),
+            checked(),
+            textLog((text) => lines.push(text)),
+        );
         assert.deepEqual(result, { changes: true, replaces: [], deleteBeforeReplace: false });
         assert.deepEqual(lines, ["will be updated: its state was written by a later version of pulumi-mke"]);
     });

@@ -40,7 +40,7 @@ export function leftBehindWarnings(
     });
     return [...twins, ...unfinished].map(
         (finding) =>
-            `warning: ${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
+            `${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
             "run `pulumi up` with that change again, and revert it afterwards.",
     );
 }

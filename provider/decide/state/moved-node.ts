@@ -58,7 +58,7 @@ export function unappliedWarning({ inputs, host, cluster, nodeName }: Move): str
     const names = Object.entries(differs).flatMap(([name, isDifferent]) => (isDifferent ? [name] : []));
     if (names.length === 0) return undefined;
     return (
-        `warning: the node was taken over as it is, without applying ${names.join(", ")}. ` +
+        `the node was taken over as it is, without applying ${names.join(", ")}. ` +
         "To apply them, leave them out for one `pulumi up`, then add them again."
     );
 }

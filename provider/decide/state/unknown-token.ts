@@ -17,7 +17,7 @@ export function unknownTokenWarning(
     const marker = markerOf(host);
     if (marker !== undefined && knownTokens.includes(marker.token)) return undefined;
     return (
-        "warning: taking over a node that is marked with this resource's name, but with an ownership token that is not in this stack's state. " +
+        "taking over a node that is marked with this resource's name, but with an ownership token that is not in this stack's state. " +
         "This is expected after an interrupted `pulumi up` or lost state. Otherwise a stack of the same name on another backend " +
         "manages this node too: run `pulumi state delete` for it in one stack and remove it from that program, then `pulumi up --refresh` in the other."
     );

@@ -84,5 +84,5 @@ export function refreshWarnings({ host, cluster, inputs, state, nodeName }: Fact
     const args = address === inputs.host ? undefined : host?.units.controller?.args;
     const flags = args === undefined ? [] : differingFlags(args, { helperArgs, installFlags: inputs.installFlags });
     const differing = `these flags must match on all controllers, but ${address} has different values: ${flags.join(", ")}`;
-    return [...warnings, ...(flags.length === 0 ? [] : [differing])].map((warning) => `warning: ${warning}`);
+    return [...warnings, ...(flags.length === 0 ? [] : [differing])];
 }

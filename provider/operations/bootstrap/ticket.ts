@@ -73,10 +73,7 @@ export async function rollBack(target: HostView, inputs: NodeInputs, host: HostF
     // etcd may have started between the probe and the stop.
     if ((await probeTarget(target, { inputs, state: {} })).data.etcdDatabase) {
         const advice = "Run `pulumi up` with `bootstrap: true` to finish it, or reset the host by hand.";
-        machine.log.line(
-            `warning: the unfinished cluster on ${host.address} has etcd data and is kept. ${advice}`,
-            "quiet",
-        );
+        machine.log.warn(`the unfinished cluster on ${host.address} has etcd data and is kept. ${advice}`);
         return;
     }
     await resetHost(machine);

@@ -24,11 +24,10 @@ export async function warnOfTightLimit(
     const joining = await Promise.all(others.map((host) => hasYetToJoin(session, host, peers)));
     const peak = members.length + 1 + joining.filter(Boolean).length;
     if (peak <= maxControllers) return;
-    session.log.line(
-        `warning: if all new hosts join in this run, there would be ${peak} controllers, and the join that exceeds ` +
+    session.log.warn(
+        `if all new hosts join in this run, there would be ${peak} controllers, and the join that exceeds ` +
             `cluster.maxControllers (${maxControllers}) is refused. New controllers join before old ones leave: ` +
             `set \`cluster.maxControllers\` to ${peak}, or replace fewer hosts per run, for example with --target`,
-        "quiet",
     );
 }
 

@@ -162,7 +162,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
     try {
         if (options.hasYielded !== true) plan.notes.forEach((note) => log.line(note));
         const warning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
-        if (warning !== undefined) log.line(warning, "quiet");
+        if (warning !== undefined) log.warn(warning);
         if (options.hasYielded === true && plan.steps.kind === "continue-controller") {
             await completeController(operation, plan.steps.own);
         } else if (plan.undo === undefined) {
@@ -181,10 +181,9 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
             origin === "adopted" && plan.ownership.decision === "take-over"
                 ? unappliedWarning({ ...facts, host: plan.host })
                 : undefined;
-        if (unapplied !== undefined) log.line(unapplied, "quiet");
+        if (unapplied !== undefined) log.warn(unapplied);
         const unsealed = unsealedWarning(operation.hostFacts);
-        if (unsealed !== undefined)
-            log.line(`warning: ${unsealed}; see ${documentPath("guides/first-controller.md")}`, "quiet");
+        if (unsealed !== undefined) log.warn(`${unsealed}; see ${documentPath("guides/first-controller.md")}`);
         return { id: idOf(operation), found };
     } catch (error) {
         throw options.failed(operation, error);

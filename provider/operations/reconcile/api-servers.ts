@@ -29,7 +29,7 @@ export async function withResolvedServers(
         apiAccessOf(config) === "external" ? `https://${withPort(apiServerOf(config, helper.address))}` : undefined;
     const urls = facts.nodes.map(({ annotations }) => annotations[API_SERVER_ANNOTATION] ?? external);
     const resolved = await resolveServers(helper, urls, deadline).catch((error: unknown) => {
-        log.line(`warning: the API servers that workers use could not be looked up: ${reasonOf(error)}`, "quiet");
+        log.warn(`the API servers that workers use could not be looked up: ${reasonOf(error)}`);
         return undefined;
     });
     const frozenServers = await readFrozenServers(kube, facts);

@@ -60,7 +60,7 @@ async function converge(place: Place, request: UpdateRequest, postponed: readonl
         updateOnHost(request, { postponed, hasTurn });
     const result = await inTurn(place, await attempt(false), () => attempt(true));
     if ("outs" in result) return result;
-    place.self.log.line(`warning: update deferred: ${result.what}; run \`pulumi up\` again afterwards`, "quiet");
+    place.self.log.warn(`update deferred: ${result.what}; run \`pulumi up\` again afterwards`);
     const { outs } = storeInputs({ ...request, given: withoutUnapplied(request.given, request.olds) });
     return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
@@ -97,7 +97,7 @@ async function withScheduledWork(place: Place, request: UpdateRequest): Promise<
         stoppingOnFailure(place, updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift)),
     );
     if ("outs" in result) return { ...result, made };
-    self.log.line(`warning: ${upgrades ? "upgrade" : "maintenance"} deferred: ${result.what}`, "quiet");
+    self.log.warn(`${upgrades ? "upgrade" : "maintenance"} deferred: ${result.what}`);
     const rest = { ...request, olds: outs, given: heldBack(given, outs, upgrades) };
     const hasWork = outs.status !== "ready" || !isStoredOnly(editOf(outs, withLogins(rest.given)).changed);
     return pending(hasWork ? await converge(place, rest, ONLY_REPAIR) : { ...storeInputs(rest), made });
@@ -158,6 +158,6 @@ export function reportVersion(outs: NodeOutputs): NodeOutputs {
     const next = isOlder(k0sVersion, target)
         ? `\`pulumi up\` upgrades it once nothing defers it (${documentPath("guides/upgrading.md")}#deferred-nodes)`
         : "it is not downgraded";
-    logOf(inputsOf(outs)).line(`warning: the node runs k0s ${k0sVersion}, not ${target}; ${next}`, "quiet");
+    logOf(inputsOf(outs)).warn(`the node runs k0s ${k0sVersion}, not ${target}; ${next}`);
     return withPendingUpgrade(outs);
 }

@@ -49,7 +49,7 @@ export async function updateOnHost(
     // Settings that a later removal needs must reach the state, even if nothing can be done for the node.
     const abandon = (cause: unknown): undefined => {
         if (!changesOnlyStored(olds, news)) throw cause;
-        logOf(news).line(`warning: ${reasonOf(cause)}; only its inputs are stored`, "quiet");
+        logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
     };
     const converge = async (prefetch: Prefetch): Promise<FoundOutputs | BlockedTurn | TurnQueue | undefined> => {
         const options = { failed, prefetch, given: settingsBefore(editOf(olds, node.inputs)) };

@@ -69,7 +69,7 @@ export function repairTask(node: StoredNode, options: JoinOptions, attempt: Atte
             if (plan.kind === "repair") return queue({ ...round, plan }) ?? applyTurn({ ...round, plan });
             await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const why = round.facts.unreachable ?? UNREACHABLE;
-            round.session.log.line(`warning: ${why}; its settings are stored, and the drift remains`, "quiet");
+            round.session.log.warn(`${why}; its settings are stored, and the drift remains`);
             return { ...withDrift(foundIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };
         },
     };

@@ -93,7 +93,7 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     progress.isResumable = !hasScheduledWork(plan);
     const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };
     const abandoned = abandonedUpgrade(facts.cluster, facts.requested, { ...operation, version: found.k0sVersion });
-    if (abandoned !== undefined) operation.log.line(`warning: ${abandoned}`, "quiet");
+    if (abandoned !== undefined) operation.log.warn(abandoned);
     return [abandoned ?? [], plan.staysOpen ? INTERRUPTED_MAINTENANCE : []].flat().reduce(withAddedDrift, found);
 }
 

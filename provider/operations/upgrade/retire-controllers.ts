@@ -42,7 +42,7 @@ async function removeAll(run: Run, olds: readonly NodeOutputs[]): Promise<void> 
             await remove(run, old);
         } catch (error) {
             if (!(error instanceof RefusedError)) throw error;
-            log.line(`warning: ${old.host} cannot be removed before the workers: ${error.details.what}`, "quiet");
+            log.warn(`${old.host} cannot be removed before the workers: ${error.details.what}`);
             return;
         }
     }

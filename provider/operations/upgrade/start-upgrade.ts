@@ -19,7 +19,7 @@ import type { Round } from "../reconcile/task";
 const PARALLEL_PROBES = 64;
 
 const BUNDLES_ARE_LATE =
-    "warning: its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
+    "its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
 /** The nodes that this controller prepares. Fails if the run could not upgrade the workers. */
 export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
@@ -55,7 +55,7 @@ async function dependentUpgrades(session: Session): Promise<DependentUpgrade[]> 
         const log = rowLog(rowOf({ owner: dependent.owner, role: "worker" }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);
-        if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.line(BUNDLES_ARE_LATE, "quiet");
+        if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.warn(BUNDLES_ARE_LATE);
         return [];
     });
     return (await Promise.all(upgrades)).flat();

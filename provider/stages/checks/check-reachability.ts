@@ -95,7 +95,7 @@ async function membersAmong(
             return shareAddress(addressesOf(found), peers) ? [host] : [];
         } catch (error) {
             if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
-            log.line(`warning: skipping the reachability check from ${host.address}: ${reasonOf(error)}`, "quiet");
+            log.warn(`skipping the reachability check from ${host.address}: ${reasonOf(error)}`);
             return [];
         }
     });

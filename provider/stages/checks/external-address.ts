@@ -49,7 +49,7 @@ export const checkExternalAddress = onlyWhere(
             const { cluster, clusterFacts, hostFacts, inputs, log } = operation;
             const [own = 0n, host = ""] = [balancedMember(operation)?.id, externalHostOf(cluster.config)];
             const address = `spec.api.externalAddress (${host})`;
-            const warn = (text: string): void => log.line(`warning: ${text}`, "quiet");
+            const warn = (text: string): void => log.warn(text);
             if (shareAddress([host], virtualAddressesOf(cluster.config)))
                 return nothingToDo("k0s moves its virtual IP");
             if (shareAddress([host], hostFacts?.addresses ?? [])) {
@@ -124,10 +124,7 @@ async function testFailover(operation: Controller, departure: Departure): Promis
     await held.prove();
     if ((await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline())) !== true)
         return "leads only to this controller, and testing a failover requires SSH and iptables on it";
-    log.line(
-        `warning: testing a failover: this controller rejects new API connections for up to ${FAILOVER_SECONDS} s`,
-        "quiet",
-    );
+    log.warn(`testing a failover: this controller rejects new API connections for up to ${FAILOVER_SECONDS} s`);
     const look = async (): Promise<Look<string | undefined>> => {
         if ((await sampleCoverage(operation, departure)) === "covered") return { done: undefined };
         return deadline.expired

@@ -60,5 +60,5 @@ function accessIn(clusterWide: unknown, { cluster: { config, helperFacts } }: Op
 }
 
 function warn({ log }: Operation, text: string | undefined): void {
-    if (text !== undefined) log.line(`warning: ${text}`, "quiet");
+    if (text !== undefined) log.warn(text);
 }

@@ -51,7 +51,7 @@ export async function withSettledName(operation: Installation): Promise<NodeInpu
     const settled = keepingName(inputs, host, nodeName);
     if (settled !== inputs && host.hostName !== hostFacts.hostName) {
         const what = `the host was renamed to ${host.hostName} during the join, but its Node is called ${nodeName}`;
-        log.line(`warning: ${what}; set \`nodeName\` if a cloud provider needs the other name`, "quiet");
+        log.warn(`${what}; set \`nodeName\` if a cloud provider needs the other name`);
     }
     return settled;
 }

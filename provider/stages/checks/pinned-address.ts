@@ -23,5 +23,5 @@ export async function findPinnedAddress(
 /** Only warns, because the controller may be dead, or its successor may take the address. */
 export async function warnOfPinnedAddress({ cluster, inputs, peerAddress, log }: Operation): Promise<void> {
     const warning = await findPinnedAddress(cluster, inputs.host, peerAddress);
-    if (warning !== undefined) log.line(`warning: ${warning}`, "quiet");
+    if (warning !== undefined) log.warn(warning);
 }

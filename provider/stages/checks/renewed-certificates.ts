@@ -9,5 +9,5 @@ export async function warnUnlessRenewed({ kind, target, inputs, hostFacts, log }
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const after = await optional(target.probe(paths, commandDeadline()));
     const warning = after ? unrenewedWarning(hostFacts, after) : "could not check that the certificates were renewed";
-    if (warning !== undefined) log.line(`warning: ${warning}`, "quiet");
+    if (warning !== undefined) log.warn(warning);
 }

@@ -50,7 +50,7 @@ export const checkWorkerProfile = onlyWhere(
         const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];
         if (!exceedsSupportedSkew(version, controllers)) return;
         const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllers}`;
-        log.line(`warning: ${skew}, which k0s does not support`, "quiet");
+        log.warn(`${skew}, which k0s does not support`);
     }),
 );
 

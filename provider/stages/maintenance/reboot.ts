@@ -45,7 +45,7 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
     await target.service("enable", kind, deadline);
     await held.prove();
     if (kind === "controller" && clusterFacts.members.length <= 2)
-        log.line("warning: the Kubernetes API is unavailable until this controller has rebooted", "quiet");
+        log.warn("the Kubernetes API is unavailable until this controller has rebooted");
     await target.reboot(deadline.within(ATTEMPT)).catch((error: unknown) => {
         if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
     });

@@ -114,7 +114,7 @@ async function makeArchive(
         deadline,
     );
     for (const path of archive.without)
-        log.line(`warning: the backup omits ${path}: k0s.yaml refers to it, but it is missing or not a file`, "quiet");
+        log.warn(`the backup omits ${path}: k0s.yaml refers to it, but it is missing or not a file`);
     return archive;
 }
 

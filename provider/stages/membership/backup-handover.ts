@@ -26,7 +26,7 @@ export async function handOverFirstBackup(
     } catch (error) {
         backups.first = fallback;
         const what = `the run's first backup, ${describeArchive(first)}, was not copied to ${cluster.helper.address}`;
-        log.line(`warning: ${what}: ${messageOf(error)}`, "quiet");
+        log.warn(`${what}: ${messageOf(error)}`);
     }
 }
 

@@ -47,7 +47,7 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
         await takeAfter(operation, change);
     } catch (error) {
         if (error instanceof EngineGoneError) throw error;
-        operation.log.line(`warning: the post-operation backup failed: ${messageOf(error)}`, "quiet");
+        operation.log.warn(`the post-operation backup failed: ${messageOf(error)}`);
     }
 }, takeAfter.titles);
 

@@ -55,9 +55,8 @@ export async function warnOfMissingDefaults(
     const node = nodeNamed(clusterFacts.nodes, nodeName);
     const missing = node === undefined ? [] : missingDefaults(defaults, hostFacts, node.labels);
     if (missing.length === 0) return;
-    log.line(
-        `warning: the node lacks MKE's default settings (${missing.join(", ")}), on which CSI drivers and kubelet limits may depend. ` +
+    log.warn(
+        `the node lacks MKE's default settings (${missing.join(", ")}), on which CSI drivers and kubelet limits may depend. ` +
             "It is left unchanged. To apply them, replace the node by changing `triggers`; to keep its own values, specify them in the program.",
-        "quiet",
     );
 }

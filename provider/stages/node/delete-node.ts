@@ -39,10 +39,7 @@ export const deleteStaleNode = action(
     async (operation: HostOperation) => {
         const node = staleNodeOf(operation);
         if (node === undefined) return;
-        operation.log.line(
-            `warning: deleting Node ${node.name}, which an earlier machine at this address has left behind`,
-            "quiet",
-        );
+        operation.log.warn(`deleting Node ${node.name}, which an earlier machine at this address has left behind`);
         await operation.held.prove();
         await deleteNode(operation, node);
     },

@@ -49,7 +49,7 @@ export async function warnOfAttachedVolumes(
     if (current?.uid !== node.uid) return;
     const wasAlive = hasHeartbeat(node, clusterFacts);
     const volumes = await volumesOn(cluster.kube, current, (pod) => wasAlive && pod.ownerKind === "DaemonSet");
-    if (volumes.length > 0) log.line(`warning: ${describeLeftAttached(node.name, volumes)}`, "quiet");
+    if (volumes.length > 0) log.warn(describeLeftAttached(node.name, volumes));
 }
 
 /** The volumes attached to a Node, except those that an ignored pod uses. */

@@ -39,7 +39,7 @@ export async function waitForPods(
     const last = await untilPodsReady(host, node, wait);
     host.progress.health = { ...last.health, ...network };
     for (const warning of new Set(warningsAfter(host, last, network)))
-        host.log.line(`warning: ${redactedLine(warning, host.inputs)}`, "quiet");
+        host.log.warn(redactedLine(warning, host.inputs));
 }
 
 function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait): Promise<NodePods> {

@@ -47,7 +47,7 @@ export const verifyWorkerPods = milestone(
             return { done: await failureOf(waitForPods(host, node, { stage: STAGE, deadline, retry: RETRY })) };
         });
         if (failure !== undefined) throw failure;
-        return typeof repaired === "object" && repaired.from === "quiet" ? repaired : undefined;
+        return typeof repaired === "object" && repaired.from === "warning" ? repaired : undefined;
     },
 );
 

@@ -78,11 +78,7 @@ export const restartReinstalled = milestone(
         deadline: Deadline,
     ) => {
         const { withoutApi } = await requireRestartable(operation);
-        if (withoutApi)
-            operation.log.line(
-                "warning: the Kubernetes API is unavailable until this controller has restarted",
-                "quiet",
-            );
+        if (withoutApi) operation.log.warn("the Kubernetes API is unavailable until this controller has restarted");
         begun();
         await (stopped ? start(operation, deadline) : restart(operation, deadline));
     },

@@ -79,7 +79,7 @@ export function handleReport(machine: Machine, stage: string, report: ResetRepor
         log.line(`preserved in ${destination} on ${inputs.host} (root only): ${preserved.join(", ")}`, "quiet");
     }
     refuseIfBlocked(machine, stage, report);
-    if (untouched !== undefined) log.line(`warning: the reset did not erase ${untouched.join(", ")}`, "quiet");
+    if (untouched !== undefined) log.warn(`the reset did not erase ${untouched.join(", ")}`);
 }
 
 function refuseIfBlocked({ inputs }: Machine, stage: string, report: ResetReport): void {

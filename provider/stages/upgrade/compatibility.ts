@@ -57,7 +57,7 @@ export const checkCompatibility = stage(
         ]);
         if (problems.flat().length === 0) {
             for (const warning of preflight.warnings)
-                operation.log.line(`warning: the host would fail a join's pre-flight checks: ${warning}`, "quiet");
+                operation.log.warn(`the host would fail a join's pre-flight checks: ${warning}`);
             await warnOfOwnContainerdConfig(operation, upgrade);
             return;
         }

@@ -87,5 +87,5 @@ export async function readImageSettings({
 }
 
 function warn({ log }: Machine, text: string | undefined): void {
-    if (text !== undefined) log.line(`warning: ${text}`, "quiet");
+    if (text !== undefined) log.warn(text);
 }

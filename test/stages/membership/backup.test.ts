@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, it } from "mocha";
+import { textLog } from "../../../provider/basics/log";
 import type { Host } from "../../../provider/adapters/host";
 import type { RunBackups } from "../../../provider/model/backups";
 import type { BackupInputs } from "../../../provider/model/inputs";
@@ -45,7 +46,7 @@ class Run {
                 ...helper,
             },
         });
-        return { ...operation, backups: this.backups, log: { line: (text) => void this.lines.push(text) } };
+        return { ...operation, backups: this.backups, log: textLog((text) => void this.lines.push(text)) };
     }
 }
 

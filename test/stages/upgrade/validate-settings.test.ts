@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
+import { textLog } from "../../../provider/basics/log";
 import { CommandError } from "../../../provider/basics/errors";
 import { completeInputs } from "../../../provider/inputs/check";
 import type { Machine } from "../../../provider/stages/operation";
@@ -18,7 +19,7 @@ function workerWith(flag: string): Machine {
             throw new CommandError({ stage: "installing k0s", what: "failed", output: `Error: unknown flag: ${flag}` });
         },
     };
-    const [inputs, log] = [completeInputs("worker", {}), { line: () => undefined }];
+    const [inputs, log] = [completeInputs("worker", {}), textLog(() => undefined)];
     return { target, inputs, log, kind: "worker", hostFacts: { init: "systemd" } } as unknown as Machine;
 }
 

@@ -1,3 +1,4 @@
+import { textLog } from "../../../provider/basics/log";
 import type { Etcd } from "../../../provider/adapters/etcd";
 import * as etcdClient from "../../../provider/adapters/etcd/client";
 import type { Host } from "../../../provider/adapters/host";
@@ -112,12 +113,10 @@ export function scene(options: SceneOptions = {}): Scene {
         id: "operation-1",
         kind,
         inputs: { ...(checked({ host: address(name) }, kind) as unknown as NodeInputs), ...options.inputs },
-        log: {
-            line: (text, from) => {
-                lines.push(text);
-                told.push({ text, from });
-            },
-        },
+        log: textLog((text, from) => {
+            lines.push(text);
+            told.push({ text, from });
+        }),
         cluster: {
             helper: fakeHost("c1", calls, {
                 files: helperFiles,

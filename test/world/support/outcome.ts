@@ -4,11 +4,13 @@ import type { HostOperation } from "../../../provider/stages/operation";
 import { type Outcome, withWarning } from "../../../provider/stages/stage";
 import type { Scene } from "./fake-operation";
 
-/** The words of a stage's end that is a warning. */
+const LABEL = "warning: ";
+
+/** Asserts that the outcome is a warning, and returns it as a plain text log prints it. */
 export function warningOf(outcome: Outcome): string {
     const text = typeof outcome === "object" ? outcome.text : "";
-    assert.deepEqual(outcome, withWarning(text.replace(/^warning: /, "")));
-    return text;
+    assert.deepEqual(outcome, withWarning(text));
+    return LABEL + text;
 }
 
 /** Runs one stage, within so many seconds where that matters, and answers what the log says at its end. */
@@ -21,6 +23,7 @@ export async function endOf(
     const { text = "", from = "normal" } = told.at(-1) ?? {};
     const words = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
     assert.ok(words !== undefined, `no end of a stage: ${text}`);
+    if (words.startsWith(LABEL)) return withWarning(words.slice(LABEL.length));
     return from !== "quiet" && !words.startsWith("skipped: ") ? words : { text: words, from };
 }
 
