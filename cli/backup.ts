@@ -2,7 +2,7 @@ import { InputError } from "../provider/basics/errors";
 import { defined } from "../provider/basics/defined";
 import { clusterInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 

@@ -1,6 +1,6 @@
 import { dirname, isAbsolute, relative, sep } from "node:path";
 import { hostsIn } from "../provider/hosts-file/read";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { programFor } from "./convert-program";
 import { OVERRIDE_OPTIONS, overridesOf } from "./subjects";
 import { EXIT } from "./terminal";

@@ -2,7 +2,7 @@ import { messageOf, RefusedError } from "../provider/basics/errors";
 import { inMiB, printable } from "../provider/basics/text";
 import { clusterInputs } from "../provider/inspect";
 import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { FILE, FILE_OPTIONS, pinnedClusterOf, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode } from "./terminal";
 import { columns } from "./text";

@@ -1,8 +1,8 @@
 import { InputError } from "../provider/basics/errors";
 import { inspect } from "../provider/inspect/inspection";
 import { meantBy } from "../provider/inspect/meant";
-import { type Topic, TOPICS } from "../provider/model/topics";
-import type { Command } from "./program";
+import { type Topic, TOPICS } from "../provider/basics/topics";
+import type { Command } from "./command";
 import { filledIn, standaloneSection } from "./runbook";
 import { FILE, FILE_OPTIONS, type FileFlags, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";

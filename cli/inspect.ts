@@ -1,6 +1,6 @@
 import { inspect as inspectAll, resultOf, type Result } from "../provider/inspect/inspection";
 import { inspectionAsHtml } from "./html";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { FILE, FILE_OPTIONS, STANDARD_INPUT, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn } from "./terminal";
 import { inspectionAsText } from "./text";

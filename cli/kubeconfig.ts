@@ -2,7 +2,7 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { defined } from "../provider/basics/defined";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { kubeconfigInputs, kubeconfigOf } from "../provider/inspect";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 

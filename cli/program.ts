@@ -4,6 +4,7 @@ import yargs, { type Argv } from "yargs";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { logInto } from "../provider/basics/log";
 import { backup } from "./backup";
+import type { Command } from "./command";
 import { convert } from "./convert";
 import { defrag } from "./defrag";
 import { explain } from "./explain";
@@ -15,9 +16,6 @@ import { EXIT, type ExitCode, type Terminal } from "./terminal";
 
 /** Arguments that no command takes. */
 class UsageError extends Error {}
-
-/** Adds a command. What it does is run by `does`, which keeps how it ends. */
-export type Command = (program: Argv, terminal: Terminal, does: (action: Promise<ExitCode>) => Promise<void>) => Argv;
 
 const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup, restore, defrag];
 

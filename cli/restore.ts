@@ -6,7 +6,7 @@ import { PRESERVE_DIRECTORY } from "../provider/model/own-entries";
 import { UNTESTED_ON_MKE } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
 import { PASSPHRASE } from "./backup";
-import type { Command } from "./program";
+import type { Command } from "./command";
 import { FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode } from "./terminal";
 

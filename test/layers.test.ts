@@ -38,7 +38,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
     operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };
-/** What all may use. */
+/** Every folder may import these, except that `basics` imports no other folder. */
 const COMMON = ["model", "basics"];
 
 describe("the folders of the provider", () => {
@@ -104,7 +104,8 @@ describe("the command line", () => {
 
 function isForbidden({ from, of }: Use): boolean {
     const [user, used] = [folderOf(from), folderOf(of)];
-    if (!FILES.includes(of) || used === user || COMMON.includes(used)) return false;
+    if (!FILES.includes(of) || used === user) return false;
+    if (COMMON.includes(used)) return user === "basics";
     return MAY_USE[user]?.includes(used) !== true;
 }
 

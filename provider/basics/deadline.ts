@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Topic } from "../model/topics";
+import type { Topic } from "./topics";
 import { stopIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
 import { LockError, messageOf, TimeoutError } from "./errors";

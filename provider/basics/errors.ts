@@ -3,7 +3,7 @@
  * Whether trying again can help is a property of the error, not of the place that catches it.
  */
 
-import type { Topic } from "../model/topics";
+import type { Topic } from "./topics";
 import { documentPath } from "./documents";
 import { firstLine, printable } from "./text";
 

@@ -23,7 +23,7 @@ import { conditionOf } from "./outage";
 import { removedIn, wasRemoved } from "./removed-controllers";
 import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
-import type { SilentHosts } from "../basics/silent-hosts";
+import type { SilentHosts } from "../model/silent-hosts";
 
 export type { ClusterConnection } from "./controller";
 

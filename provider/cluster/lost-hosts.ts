@@ -1,6 +1,6 @@
 import { before, Deadline } from "../basics/deadline";
 import { ConnectionError } from "../basics/errors";
-import type { SilentHosts } from "../basics/silent-hosts";
+import type { SilentHosts } from "../model/silent-hosts";
 import { AwayError } from "./shared-controller";
 
 /** Milliseconds for a host that was declared gone: another machine may have its address by now. */

@@ -6,7 +6,7 @@ import { warningsFor } from "../decide/state/warnings";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
 import { kindOf, type Role } from "../model/inputs";
-import type { Topic } from "../model/topics";
+import type { Topic } from "../basics/topics";
 import type { DryRun } from "../operations/dry-run";
 import { type Owner, ownerIn } from "./report";
 

@@ -1,5 +1,5 @@
 import { defined } from "../basics/defined";
-import type { Topic } from "../model/topics";
+import type { Topic } from "../basics/topics";
 import type { HostReport } from "./host-report";
 import type { Inspection } from "./inspection";
 import type { ClusterReport, MemberReport } from "./report";

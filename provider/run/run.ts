@@ -5,7 +5,7 @@ import { InFlight } from "./in-flight";
 import { controllersIn, KnownControllers } from "./known-controllers";
 import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
 import { namedBy, Program } from "./program";
-import { SilentHosts } from "../basics/silent-hosts";
+import { SilentHosts } from "../model/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";

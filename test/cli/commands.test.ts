@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "mocha";
 import { parse } from "yaml";
-import { TOPICS } from "../../provider/model/topics";
+import { TOPICS } from "../../provider/basics/topics";
 import { type Simulation, startSimulation } from "../world/sim";
 import { complaintsAbout } from "../docs/compiler";
 import { HostsFolder, pulumiMke } from "./command";

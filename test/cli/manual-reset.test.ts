@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
 import { resetFunction, sectionOn, standaloneSection } from "../../cli/runbook";
-import { TOPICS } from "../../provider/model/topics";
+import { TOPICS } from "../../provider/basics/topics";
 import { inTurn, needNamespaces } from "../world/support/namespace";
 
 /** A volume behind a symlinked data directory, and a stopped k0s whose reset deletes through every mount. */

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, it } from "mocha";
 import { filledIn, sectionOn } from "../../cli/runbook";
 import type { Meant } from "../../provider/inspect/meant";
-import { TOPICS } from "../../provider/model/topics";
+import { TOPICS } from "../../provider/basics/topics";
 
 const C9 = { name: "c9", host: "nine.example", address: "10.1.0.9", memberId: "ff" };
 const MEANT: Meant = {

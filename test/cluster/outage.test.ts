@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { SilentHosts } from "../../provider/basics/silent-hosts";
+import { SilentHosts } from "../../provider/model/silent-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { firstUsable, type Inspected } from "../../provider/cluster/first-usable";
 import { LostHostError, unlessLost } from "../../provider/cluster/lost-hosts";

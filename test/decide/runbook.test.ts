@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import { TOPICS } from "../../provider/model/topics";
+import { TOPICS } from "../../provider/basics/topics";
 import { root } from "../world/support/root";
 
 const text = readFileSync(join(root, "docs", "runbook.md"), "utf8");

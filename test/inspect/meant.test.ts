@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { ClusterReport, MemberReport } from "../../provider/inspect";
 import type { HostReport } from "../../provider/inspect/host-report";
 import { type Meant, meantBy } from "../../provider/inspect/meant";
-import type { Topic } from "../../provider/model/topics";
+import type { Topic } from "../../provider/basics/topics";
 
 const member = (name: string, id: string, healthy = true): MemberReport => ({
     ...{ id, name, addresses: [`10.1.0.${Number.parseInt(id, 16)}`], role: "voter", healthy },

@@ -3,7 +3,7 @@ import { shortList } from "../../basics/text";
 import { memberAt } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { joinVersion } from "../state/controller-versions";
 import { tracesOf } from "../state/dead";
 import { withoutNodes } from "./predecessors";

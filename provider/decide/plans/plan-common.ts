@@ -21,7 +21,7 @@ import type { PlanInputs, RemovalSituation, AddSituation } from "./plan-types";
 import type { MemberAddition, MemberRemoval } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { etcdDrift } from "./repair-plan";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { checkRole } from "../state/role";
 import { isOfAnotherCluster, type ScenarioReport, scenarioOf } from "../state/scenario";
 

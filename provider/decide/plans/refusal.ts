@@ -1,5 +1,5 @@
 import { type MkeError, RefusedError } from "../../basics/errors";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { defined } from "../../basics/defined";
 
 /** "Report, fail": nothing is changed. The caller throws `refusedBy` it. */

@@ -8,7 +8,7 @@ import type { KnownNode } from "../../model/outputs";
 import type { SilentEtcd, TargetEtcd } from "./plan-types";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 
 export interface Repair {
     /** What differs from a healthy node, in sentences that stay the same while nothing changes. Empty: no drift. */

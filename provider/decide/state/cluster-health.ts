@@ -5,7 +5,7 @@ import { removeUnreachableCommand } from "../../model/intent";
 import { MISSED_ANNOTATION } from "../../model/restore";
 import { lifeOf } from "./alive";
 import { awaitsNetwork, describeNotReady } from "./readiness";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 
 /** How long a Node may be NotReady before it counts (safety.md 22): every fresh one wobbles once, 5–8 s (observed.md 1). */
 export const WOBBLE_MS = 60_000;

@@ -2,7 +2,7 @@ import type { RepairAction } from "./mending";
 import type { NodeKind } from "../../model/inputs";
 import type { Verdict } from "./verdicts";
 import type { Scenario } from "./matrix-steps";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 
 export interface RepairRow {
     /** What is done, as a person would say it. */

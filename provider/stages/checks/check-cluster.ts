@@ -16,7 +16,7 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR, TransitionWatch } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { counted } from "../../basics/text";
 import { nodeNamed } from "../../model/named";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/state/departing";

@@ -2,7 +2,7 @@ import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import { configForJoiner } from "../../adapters/k0s/config";
 import { type FileReference, filesNamedIn, isMadeByK0s, referencesIn } from "../../adapters/k0s/references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";

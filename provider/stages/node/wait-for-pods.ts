@@ -8,7 +8,7 @@ import type { NodeObject } from "../../model/cluster";
 import { ACCEPT_DEGRADED, allPassed, CHECK, type NodeHealth, PASSED, POD_CHECK } from "../../model/health";
 import { redactedLine } from "../../model/secrets";
 import { BALANCER, REQUIRED_DAEMON_SETS, type SystemPod } from "../../model/system-pods";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { readSystemFacts, reportedHealth } from "../health/measure";
 import { type ProbePod, withProbePod } from "../health/probe-pod";
 import { checkTraffic } from "../health/traffic";

@@ -7,7 +7,7 @@ import { markerOf } from "../../decide/state/identity";
 import { changeFlags, type DecideHosts } from "../../decide/mke/mke-hosts";
 import { settingsOf } from "../../decide/tasks/changes";
 import { environmentHash } from "../../model/environment";
-import type { Topic } from "../../model/topics";
+import type { Topic } from "../../basics/topics";
 import { unchangeableFlags, unitAfter } from "../../decide/host/unit-flags";
 import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline } from "../../basics/deadline";

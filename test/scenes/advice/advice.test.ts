@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "mocha";
-import { TOPICS } from "../../../provider/model/topics";
+import { TOPICS } from "../../../provider/basics/topics";
 import { CASES } from "./cases";
 import { ForkedCases } from "../../world/soak/forked";
 import { BOOTSTRAP_CASES } from "../bootstrap/cases";

@@ -1,5 +1,5 @@
 import type { Verdict } from "../../../provider/decide/tables/verdicts";
-import type { Topic } from "../../../provider/model/topics";
+import type { Topic } from "../../../provider/basics/topics";
 import { RESOURCES } from "../../world/sim";
 import { loseData, MARKER, serveAlone } from "../../world/soak/people";
 import { causeVerdict } from "../matrix/causes";

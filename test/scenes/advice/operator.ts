@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { messageOf } from "../../../provider/basics/errors";
 import { type Bag, bagOf } from "../../../provider/model/bag";
-import type { Topic } from "../../../provider/model/topics";
+import type { Topic } from "../../../provider/basics/topics";
 import type { K0sConfig, SimHost, Simulation } from "../../world/sim";
 import { differences } from "../../world/soak/convergence";
 import { Judge } from "../../world/soak/judge";

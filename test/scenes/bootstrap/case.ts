@@ -1,4 +1,4 @@
-import type { Topic } from "../../../provider/model/topics";
+import type { Topic } from "../../../provider/basics/topics";
 import type { SimEvent } from "../../world/sim";
 import type { Site } from "../../world/soak/site";
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { CustomResource } from "@pulumi/pulumi";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import type { Bag } from "../../../provider/model/bag";
-import type { Topic } from "../../../provider/model/topics";
+import type { Topic } from "../../../provider/basics/topics";
 import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
 import { register } from "../../world/soak/sdk-program";
 import { type Outcome, Stack, type UpOptions } from "../../world/soak/stack";

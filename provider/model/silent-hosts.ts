@@ -1,4 +1,4 @@
-import { normalAddress } from "../model/addresses";
+import { normalAddress } from "./addresses";
 
 /** Hosts that have not responded to SSH in this run, so that it waits for each only once. It shortens waits and proves nothing. */
 export class SilentHosts {
