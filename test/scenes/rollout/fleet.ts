@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { CustomResource } from "@pulumi/pulumi";
-import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import type { MkeControlPlaneArgs, MkeWorkerPoolArgs } from "pulumi-mke";
 import type { Bag } from "../../../provider/model/bag";
 import type { Topic } from "../../../provider/basics/topics";
 import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
-import { register } from "../../world/soak/sdk-program";
+import { registerProgram, type SharedInputs } from "../../world/soak/scene-program";
 import { type Outcome, Stack, type UpOptions } from "../../world/soak/stack";
 import { isRestart } from "../../world/support/upgrade";
 
@@ -19,7 +18,7 @@ export interface FleetProgram {
     readonly workers?: readonly string[];
     /** The hosts of a second pool, `other`. */
     readonly others?: readonly string[];
-    readonly all?: Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
+    readonly all?: SharedInputs;
     readonly plane?: Partial<MkeControlPlaneArgs>;
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
@@ -69,16 +68,13 @@ export class Fleet {
     /** `pulumi up`, with these changes to the case's first program. */
     async run(changes: Partial<FleetProgram> = {}, options: UpOptions = {}): Promise<readonly Outcome[]> {
         const { sim, stack, start } = this;
-        const { controllers, workers = [], others, plane, pool } = { ...start, ...changes };
-        const hostsOf = (names: readonly string[]): Record<string, string> =>
-            Object.fromEntries(names.map((name, at) => [`n${at + 1}`, sim.find(name).address]));
-        const { program, dependencies } = await register(stack.name, () => {
-            const connection = { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } };
-            const shared = { connection, ...start.all, ...changes.all };
-            const { nodes, cluster } = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(controllers), ...plane });
-            const workerPool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: hostsOf(workers), ...pool });
-            const other = others && new MkeWorkerPool("other", { ...shared, cluster, hosts: hostsOf(others) });
-            return [nodes, workerPool.nodes, other?.nodes ?? {}].flatMap((one) => Object.values<CustomResource>(one));
+        const { controllers, workers = [], others, plane = {}, pool = {} } = { ...start, ...changes };
+        const { program, dependencies } = await registerProgram(sim, stack, {
+            cp: controllers.join(" "),
+            pools: { pool: workers.join(" "), ...(others && { other: others.join(" ") }) },
+            all: { ...start.all, ...changes.all },
+            plane,
+            args: { pool },
         });
         this.log = "";
         return stack.up(program, { ...options, dependencies });

@@ -6,6 +6,9 @@ import { Simulation, type SimulationOptions } from "./simulation";
 
 export { type K0sConfig, K0S_VERSION, type SettledRole } from "./scene";
 export { Simulation, type SimConnection, type SimulationOptions } from "./simulation";
+export type { App } from "./apps/app";
+export { type AppOptions, HOSTNAME, ZONE } from "./apps/manifests";
+export { launchUnmanaged, terminateUnmanaged } from "./apps/unmanaged";
 export type { PodOptions } from "./pods";
 export { type FirewallRule, type HostOptions, SimHost } from "./model/host";
 export { k0sProgram } from "./model/k0s-program";

@@ -39,6 +39,12 @@ export const TIMING = {
     /** A kubelet's Lease: valid for 40 s, renewed each quarter of that (kubelet's default). */
     kubeletLease: 40,
     kubeletRenews: 10,
+    /** A Node is deleted → its pods are: a quarantine of 40 s, checked every 20 s (Kubernetes source). */
+    podGc: 50,
+    /** A Node is NotReady → its pods are evicted (the default toleration). */
+    podToleration: 300,
+    /** An object changes → the workload controllers and the scheduler have reacted (not recorded). */
+    controllerLag: 0.2,
     /** A worker: start → Node registers → Ready → status socket. */
     workerRegisters: [1, 2],
     workerReady: 1,

@@ -23,6 +23,8 @@ export interface UpOptions {
     readonly withoutMachine?: readonly string[];
     /** Called when a step has failed. */
     readonly onFailure?: () => void;
+    /** Receives the provider's standard output. */
+    readonly onOutput?: (text: string) => void;
     readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -40,7 +42,7 @@ export class Command {
         edits: readonly Edit[],
         readonly options: UpOptions,
     ) {
-        this.process = new ProviderProcess(edits, options.env);
+        this.process = new ProviderProcess(edits, options.env, options.onOutput);
         this.end = new Promise((resolve) => (this.stop = resolve));
     }
 

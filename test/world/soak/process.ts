@@ -4,6 +4,7 @@ import { dirname, join, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { Script } from "node:vm";
+import type * as Ssh2 from "ssh2";
 import type { NodeProvider, nodeProvider } from "../../../provider/node-provider";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { restore } from "../../../provider/restore";
@@ -39,10 +40,12 @@ export class ProviderProcess {
     constructor(
         private readonly edits: readonly Edit[],
         variables: NodeJS.ProcessEnv = {},
+        onOutput?: (text: string) => void,
     ) {
         const env = { ...process.env, ...variables };
+        const stdout = onOutput ? { write: onOutput, on: () => undefined } : process.stdout;
         this.process = new Proxy(process, {
-            get: (real, key): unknown => (key === "env" ? env : Reflect.get(real, key)),
+            get: (real, key): unknown => (key === "env" ? env : key === "stdout" ? stdout : Reflect.get(real, key)),
         });
         const { nodeProvider: make } = this.load("node-provider") as { nodeProvider: typeof nodeProvider };
         const { Run: OneRun } = this.load("run/run") as { Run: new () => Run };
@@ -63,7 +66,7 @@ export class ProviderProcess {
         return (this.load("restore/index") as { restore: typeof restore }).restore;
     }
 
-    /** As SIGSTOP: none of its timers fires. Its connections are held by a `Relay`. */
+    /** As SIGSTOP: none of its timers fires. Its connections are held by the bastion. */
     suspend(): void {
         this.held ??= [];
     }
@@ -103,9 +106,23 @@ export class ProviderProcess {
         const real = createRequire(path);
         return (id) => {
             if (id === "node:timers/promises") return { setTimeout: this.sleep };
+            if (id === "ssh2") return this.suspendable(real(id) as typeof Ssh2);
             const found = real.resolve(id);
             return found.startsWith(PROVIDER) && found.endsWith(".js") ? this.moduleAt(found) : (real(id) as unknown);
         };
+    }
+
+    /** ssh2's keepalive timers still fire during a suspension, so the provider reconnects. Such a connection must not pass the bastion. */
+    private suspendable(ssh2: typeof Ssh2): typeof Ssh2 {
+        const whenAwake = this.whenAwake.bind(this);
+        class Client extends ssh2.Client {
+            override emit(event: string | symbol, ...args: unknown[]): boolean {
+                if (event !== "ready") return super.emit(event, ...args);
+                whenAwake(() => super.emit(event, ...args));
+                return true;
+            }
+        }
+        return { ...ssh2, Client };
     }
 
     private readonly sleep = async (milliseconds = 0, ...rest: readonly unknown[]): Promise<unknown> => {

@@ -69,7 +69,7 @@ export class Stack {
         }, options);
     }
 
-    refresh(): Promise<readonly Outcome[]> {
+    refresh(options?: UpOptions): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const readOne = ([node, kept]: Resource): Promise<boolean> =>
                 this.step(command, { node, what: "read", before: kept }, async () => {
@@ -78,7 +78,7 @@ export class Stack {
                 });
             const existing = this.resources().filter(([, kept]) => kept.isPendingReplacement !== true);
             await Promise.all(existing.map(readOne));
-        });
+        }, options);
     }
 
     /** Nothing of it runs any more. Answers how it goes on, if it was only suspended. */

@@ -20,6 +20,10 @@ export class TargetGroup<T> {
         for (const target of targets) this.states.set(target, { state: "initial", results: [] });
     }
 
+    deregister(...targets: T[]): void {
+        for (const target of targets) this.states.delete(target);
+    }
+
     /** Records the result of one health check. */
     report(target: T, hasPassed: boolean): void {
         const known = this.states.get(target);

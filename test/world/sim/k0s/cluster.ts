@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { fixture } from "../../support/fixtures";
+import { Applications } from "../apps/applications";
 import { TIMING } from "../timing";
 import { EtcdCluster, type EtcdMember } from "../model/etcd";
 import type { SimHost } from "../model/host";
@@ -41,6 +42,7 @@ export class SimCluster {
     readonly etcd: EtcdCluster;
     readonly store: ObjectStore;
     readonly leader: K0sLeader;
+    readonly apps: Applications = new Applications(this);
     readonly daemons = new Set<ControllerDaemon>();
     /** What clients of etcd itself keep there, by its key. */
     readonly kept = new Map<string, KeptValue>();
@@ -193,7 +195,8 @@ export class SimCluster {
             this.store.delete(RESOURCES.leases, name, "kube-node-lease");
             for (const pod of this.store.list(RESOURCES.pods)) {
                 const { metadata, spec } = pod;
-                if (spec?.["nodeName"] === name) this.store.delete(RESOURCES.pods, metadata.name, metadata.namespace);
+                if (spec?.["nodeName"] === name && this.apps.find(pod) === undefined)
+                    this.store.delete(RESOURCES.pods, metadata.name, metadata.namespace);
             }
         }
     }

@@ -12,8 +12,9 @@ export function addDaemonSet({ store }: SimCluster, name: string, namespace = NA
 }
 
 /** Creates the Node's pod of each DaemonSet, or updates its status. */
-export function syncSystemPods({ store }: SimCluster, host: SimHost, nodeName: string): void {
+export function syncSystemPods({ store, apps }: SimCluster, host: SimHost, nodeName: string): void {
     for (const { metadata } of store.list(RESOURCES.daemonSets)) {
+        if (apps.all.some(({ options }) => options.name === metadata.name)) continue;
         const pod = systemPod(metadata, nodeName, host.missingImages.has(metadata.name));
         store.delete(RESOURCES.pods, pod.metadata.name, metadata.namespace);
         store.create(RESOURCES.pods, pod);

@@ -112,12 +112,21 @@ export const download: Program = (host, values) => {
     return "";
 };
 
-/** Of a shell it knows `echo`, a single `touch` and `exit`, which is what tests say in hooks. */
-export const runCommand: Program = ({ files, world, commandRunsUntil }, values) => {
-    if (world.clock.now < commandRunsUntil) return "busy";
+/** Knows the commands that tests use in hooks: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D` for a port. */
+export const runCommand: Program = (host, values) => {
+    const { files, world } = host;
+    if (world.clock.now < host.commandRunsUntil) return "busy";
     const [word, ...rest] = values.get("COMMAND").split(" ");
     const text = rest.join(" ");
     if (word === "exit") return `${text}\nit failed\n`;
+    if (word === "sleep") {
+        host.commandRunsUntil = world.clock.now + Number(text);
+        return world.clock.wait(Number(text)).then(() => "0\n\n");
+    }
+    if (word === "iptables" && (rest[0] === "-I" || rest[0] === "-D")) {
+        const port = Number(rest[rest.indexOf("--dport") + 1]);
+        host.rejectedPorts = [...host.rejectedPorts.filter((one) => one !== port), ...(rest[0] === "-I" ? [port] : [])];
+    }
     if (word === "touch") files.write(text, files.read(text) ?? "", 0o644);
     return `0\n${word === "echo" ? text : ""}\n`;
 };

@@ -157,9 +157,13 @@ function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiR
     const { name, namespace } = pod.metadata;
     if (uid !== undefined && uid !== pod.metadata.uid)
         throw new StatusError(409, "Conflict", `pod ${name} is another one`);
-    if (pod.metadata.annotations?.[BUDGET_ANNOTATION] !== undefined) {
+    const found = cluster.apps.find(pod);
+    const budget =
+        pod.metadata.annotations?.[BUDGET_ANNOTATION] === undefined
+            ? found?.app.evictionRefusal(found.pod)
+            : `The disruption budget ${name} needs 1 healthy pods and has 1 currently`;
+    if (budget !== undefined) {
         const message = "Cannot evict pod as it would violate the pod's disruption budget.";
-        const budget = `The disruption budget ${name} needs 1 healthy pods and has 1 currently`;
         throw new StatusError(429, "TooManyRequests", message, {
             causes: [{ reason: "DisruptionBudget", message: budget }],
         });
@@ -179,6 +183,7 @@ function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiR
     );
     cluster.world.clock.after(Math.min(grace, ends), () => {
         const now = cluster.store.get(RESOURCES.pods, name, namespace);
+        if (now?.metadata.uid !== pod.metadata.uid) return;
         // only its kubelet can say that it has ended
         if (cluster.kubelets.get(String(pod.spec?.["nodeName"]))?.running !== true) return;
         if ((now?.metadata.finalizers ?? []).length === 0) cluster.store.delete(RESOURCES.pods, name, namespace);

@@ -69,15 +69,22 @@ function customResource({ spec }: KubeObject, group: string, version: string, pl
     return { group, version, plural, kind, namespaced: spec?.["scope"] === "Namespaced", custom: true };
 }
 
-/** `a=b,c=d` over labels, or over `metadata.name` and the like. */
+/** Whether the object matches the query's label and field selectors. */
 export function matches(object: KubeObject, query: URLSearchParams): boolean {
-    const labels = pairs(query.get("labelSelector")).every(([key, value]) => object.metadata.labels?.[key] === value);
-    return labels && pairs(query.get("fieldSelector")).every(([key, value]) => fieldOf(object, key) === value);
+    return (
+        selects(query.get("labelSelector"), (key) => object.metadata.labels?.[key]) &&
+        selects(query.get("fieldSelector"), (key) => fieldOf(object, key) ?? "")
+    );
 }
 
-function pairs(text: string | null): [string, string][] {
-    const parts = (text ?? "").split(",").filter((part) => part !== "");
-    return parts.map((part) => part.split(/==?/) as [string, string]);
+function selects(selector: string | null, valueOf: (key: string) => unknown): boolean {
+    return (selector?.match(/(?:\([^)]*\)|[^,])+/g) ?? []).every((term) => {
+        const parts = /^(!?)([\w./-]+)(?:\s*(==?|!=| in | notin )\s*\(?([^()]*)\)?)?$/.exec(term.trim());
+        if (parts === null) throw new StatusError(400, "BadRequest", `unable to parse requirement: ${term}`);
+        const [, not, key = "", operator, values = ""] = parts;
+        if (operator === undefined) return (valueOf(key) === undefined) === (not === "!");
+        return values.split(",").some((value) => value.trim() === valueOf(key)) !== /!|not/.test(operator);
+    });
 }
 
 function fieldOf(object: unknown, path: string): unknown {

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { after, describe, it } from "mocha";
+import { ForkedCases, serveCases } from "../../world/soak/forked";
+import { Scene, type SceneStart } from "../../world/soak/scene";
+
+export interface SceneCase {
+    readonly title: string;
+    readonly start: SceneStart;
+    readonly play: (scene: Scene) => Promise<void>;
+}
+
+/** Call once per test file, with its `__filename`. The file runs again in a child process, which plays the scenes on virtual time. */
+export function describeScenes(subject: string, file: string, scenes: readonly SceneCase[]): void {
+    if (require.main?.filename === file) {
+        return serveCases((index) => {
+            const { start, play } = scenes[index] ?? assert.fail(`there is no scene ${index}`);
+            return Scene.use(index + 1, start, play);
+        });
+    }
+    describe(subject, function () {
+        this.timeout("5m");
+        const cases = new ForkedCases(file);
+        after(() => cases.close());
+
+        for (const [index, { title }] of scenes.entries()) it(title, () => cases.run(index));
+    });
+}

@@ -1,0 +1,113 @@
+/** What the kubelet, the node lifecycle controller and the pod garbage collector do to an application's pod. */
+import { isDeepStrictEqual } from "node:util";
+import type { SimCluster } from "../k0s/cluster";
+import { isReady } from "../k0s/kubelet";
+import type { SimHost } from "../model/host";
+import { type KubeObject, type Resource, RESOURCES } from "../model/store";
+import { TIMING } from "../timing";
+import { type AppOptions, isActive, nodeOf, scheduledStatus, type Waiting } from "./manifests";
+
+const CNI_PODS = ["kube-router", "calico-node"];
+
+export class AppPod {
+    private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
+    private readonly since = new Map<string, number>();
+
+    /** `object`: kept current by `Applications`. */
+    constructor(
+        private readonly cluster: SimCluster,
+        public object: KubeObject,
+        readonly claimName: string,
+    ) {}
+
+    /** As the API reports it, which lags behind `serves`. */
+    get isHealthy(): boolean {
+        return isActive(this.object) && isReady(this.object.status);
+    }
+
+    get serves(): boolean {
+        return isActive(this.object) && this.hasStarted;
+    }
+
+    /** A container outlives a restart of k0s, but not a reboot or a reset. */
+    private get runs(): boolean {
+        const { host, boots } = this.container ?? {};
+        return host?.powered === true && host.boots === boots && host.kubeletName !== undefined;
+    }
+
+    private get hasStarted(): boolean {
+        return this.runs && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity);
+    }
+
+    sync({ name, kind }: AppOptions, startSeconds: number): void {
+        const { store, kubelets, world, apps } = this.cluster;
+        const nodeName = nodeOf(this.object);
+        if (nodeName === undefined) return isActive(this.object) ? undefined : this.delete();
+        const [node, kubelet] = [store.get(RESOURCES.nodes, nodeName), kubelets.get(nodeName)];
+        if (this.lasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
+        if (node === undefined) return;
+        if (this.lasted("unreachable", !isReady(node.status), TIMING.podToleration) && kind !== "DaemonSet")
+            this.terminate();
+        if (kubelet?.running !== true || !isReady(node.status))
+            return isReady(node.status) ? undefined : this.setStatus(scheduledStatus(false));
+        const grace = Number(this.object.spec?.["terminationGracePeriodSeconds"]);
+        if (this.lasted("terminating", !isActive(this.object), grace)) return this.delete();
+        const { host } = kubelet;
+        const waiting = this.runs ? undefined : startFailure(host, name);
+        if (!this.runs && waiting === undefined) {
+            this.container = { host, boots: host.boots, readyAt: world.clock.now + startSeconds };
+            apps.reconcileAfter(startSeconds);
+        }
+        this.setStatus(scheduledStatus(this.hasStarted, waiting));
+    }
+
+    bind(nodeName: string): void {
+        this.update((pod) =>
+            Object.assign(pod, {
+                spec: { ...pod.spec, nodeName },
+                status: scheduledStatus(false, { reason: "ContainerCreating" }),
+            }),
+        );
+    }
+
+    terminate(): void {
+        if (isActive(this.object)) this.update(({ metadata }) => (metadata.deletionTimestamp = this.cluster.now()));
+    }
+
+    setStatus(status: Record<string, unknown>): void {
+        setStatus(this.cluster, RESOURCES.pods, this.object, status);
+    }
+
+    private update(change: (pod: KubeObject) => void): void {
+        this.cluster.store.update(RESOURCES.pods, this.object.metadata.name, change, this.object.metadata.namespace);
+    }
+
+    private delete(): void {
+        this.cluster.store.delete(RESOURCES.pods, this.object.metadata.name, this.object.metadata.namespace);
+    }
+
+    /** Whether the condition has held in every sync of that many seconds. */
+    private lasted(condition: string, holds: boolean, seconds: number): boolean {
+        const { now } = this.cluster.world.clock;
+        if (!holds) this.since.delete(condition);
+        else if (!this.since.has(condition)) this.since.set(condition, now);
+        return now >= (this.since.get(condition) ?? Infinity) + seconds;
+    }
+}
+
+function startFailure({ cniError, missingImages }: SimHost, image: string): Waiting | undefined {
+    if (cniError !== undefined || CNI_PODS.some((name) => missingImages.has(name)))
+        return { reason: "ContainerCreating" };
+    return missingImages.has(image)
+        ? { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` }
+        : undefined;
+}
+
+export function setStatus(
+    { store }: SimCluster,
+    resource: Resource,
+    object: KubeObject,
+    status: Record<string, unknown>,
+): void {
+    if (!isDeepStrictEqual(object.status, status)) store.replace(resource, object, { ...object, status });
+}

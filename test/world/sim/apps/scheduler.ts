@@ -1,0 +1,70 @@
+/** kube-scheduler's default filters, in its order and with its messages. */
+import { isReady } from "../k0s/kubelet";
+import type { KubeObject } from "../model/store";
+import { type AppOptions, hasLabels, isActive, type Labels, nodeOf } from "./manifests";
+
+export interface SchedulingRequest {
+    readonly options: AppOptions;
+    readonly nodes: readonly KubeObject[];
+    /** The pods of the same application. */
+    readonly siblings: readonly KubeObject[];
+    /** The labels that the pod's bound volume requires. */
+    readonly volumeAffinity: Labels | undefined;
+    readonly requestedCpu: (nodeName: string) => number;
+}
+
+const NO_CPU = "Insufficient cpu";
+const SKEWED = "node(s) didn't match pod topology spread constraints";
+const OCCUPIED = "node(s) didn't match pod anti-affinity rules";
+
+/** Returns the feasible Node with the fewest siblings, or the message of the `PodScheduled` condition. */
+export function schedule(request: SchedulingRequest): KubeObject | string {
+    const { nodes, siblings } = request;
+    if (nodes.length === 0) return "no nodes available to schedule pods";
+    const reasons = nodes.map((node) => rejection(node, request));
+    const [best] = nodes
+        .filter((_, at) => reasons[at] === "")
+        .sort((one, other) => countOn([one], siblings) - countOn([other], siblings));
+    const preemption = reasons.map((reason) =>
+        [NO_CPU, SKEWED, OCCUPIED].includes(reason)
+            ? "No preemption victims found for incoming pod"
+            : "Preemption is not helpful for scheduling",
+    );
+    return best ?? `${histogram(reasons)} no new claims to deallocate, preemption: ${histogram(preemption)}`;
+}
+
+function rejection(node: KubeObject, request: SchedulingRequest): string {
+    const { tolerates = [], nodeSelector, cpu = 0, spread, antiAffinity } = request.options;
+    const taints = (node.spec?.["taints"] ?? []) as { key: string; effect: string }[];
+    const isTainted = taints.some(({ key, effect }) => effect !== "PreferNoSchedule" && !tolerates.includes(key));
+    const allocatable = node.status?.["allocatable"] as { cpu: string } | undefined;
+    if (node.spec?.["unschedulable"] === true) return "node(s) were unschedulable";
+    if (isTainted || !isReady(node.status)) return "node(s) had untolerated taint(s)";
+    if (!hasLabels(node, nodeSelector)) return "node(s) didn't match Pod's node affinity/selector";
+    if (cpu > 0 && request.requestedCpu(node.metadata.name) + cpu > Number(allocatable?.cpu)) return NO_CPU;
+    if (!hasLabels(node, request.volumeAffinity)) return "node(s) didn't match PersistentVolume's node affinity";
+    if (spread !== undefined && node.metadata.labels?.[spread] === undefined)
+        return `${SKEWED} (missing required label)`;
+    if (spread !== undefined && isSkewed(node, spread, request)) return SKEWED;
+    return antiAffinity === true && countOn([node], request.siblings) > 0 ? OCCUPIED : "";
+}
+
+function isSkewed(node: KubeObject, key: string, { nodes, siblings, options }: SchedulingRequest): boolean {
+    const domainOf = ({ metadata }: KubeObject): string | undefined => metadata.labels?.[key];
+    const eligible = nodes.filter((one) => domainOf(one) !== undefined && hasLabels(one, options.nodeSelector));
+    const inDomainOf = (one: KubeObject): number =>
+        countOn(
+            eligible.filter((other) => domainOf(other) === domainOf(one)),
+            siblings.filter(isActive),
+        );
+    return inDomainOf(node) > Math.min(...eligible.map(inDomainOf));
+}
+
+function countOn(nodes: readonly KubeObject[], pods: readonly KubeObject[]): number {
+    return pods.filter((pod) => nodes.some(({ metadata }) => metadata.name === nodeOf(pod))).length;
+}
+
+function histogram(reasons: readonly string[]): string {
+    const counts = [...new Set(reasons)].map((reason) => `${reasons.filter((one) => one === reason).length} ${reason}`);
+    return `0/${reasons.length} nodes are available: ${counts.sort().join(", ")}.`;
+}

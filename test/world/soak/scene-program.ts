@@ -1,0 +1,52 @@
+import type { CustomResource } from "@pulumi/pulumi";
+import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import type { Simulation } from "../sim";
+import { register, type Registrations } from "./sdk-program";
+import type { Stack } from "./stack";
+
+export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
+
+/** A control plane `cp` and its pools. Hosts are names such as `"c1 c2"`; their keys are `n1`, `n2`, and `-` skips a key. */
+export interface SceneProgram {
+    readonly cp: string;
+    readonly pools?: Readonly<Record<string, string>>;
+    readonly all?: SharedInputs;
+    readonly plane?: Partial<MkeControlPlaneArgs>;
+    /** Inputs by pool. */
+    readonly args?: Readonly<Record<string, Partial<MkeWorkerPoolArgs>>>;
+    /** Inputs by host. */
+    readonly per?: Readonly<Record<string, SharedInputs>>;
+}
+
+export function namesIn(hosts: string): string[] {
+    return hosts.match(/\w+/g) ?? [];
+}
+
+export function workersOf({ pools = {} }: SceneProgram): string[] {
+    return Object.values(pools).flatMap(namesIn);
+}
+
+export function registerProgram(sim: Simulation, stack: Stack, program: SceneProgram): Promise<Registrations> {
+    const { cp, pools = {}, all, plane, args, per } = program;
+    const entryOf = (name: string): string | { host: string } => {
+        const host = sim.find(name).address;
+        return per?.[name] ? { host, ...per[name] } : host;
+    };
+    const hostsOf = (hosts: string): Record<string, string | { host: string }> =>
+        Object.fromEntries(namesIn(hosts).map((name) => [`n${hosts.split(" ").indexOf(name) + 1}`, entryOf(name)]));
+    return register(stack.name, () => {
+        const connection = { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } };
+        const shared = { connection, ...all };
+        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(cp), ...plane });
+        const workerPools = Object.entries(pools).map(
+            ([name, hosts]) =>
+                new MkeWorkerPool(name, {
+                    ...shared,
+                    cluster: controlPlane.cluster,
+                    hosts: hostsOf(hosts),
+                    ...args?.[name],
+                }),
+        );
+        return [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
+    });
+}

@@ -1,0 +1,217 @@
+/** An adopted cluster, its stack, and what an operator can do to both. Requires `hurryTime`. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { addSystemPods } from "../../scenes/rollout/harm";
+import { RESOURCES, type SimEvent, type Simulation, startSimulation } from "../sim";
+import type { Applications } from "../sim/apps/applications";
+import { isReady } from "../sim/k0s/kubelet";
+import type { KubeObject } from "../sim/model/store";
+import type { Edit } from "./planted-faults";
+import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
+import { type Outcome, Stack, type UpOptions } from "./stack";
+
+export const ADDRESS = "192.0.2.200";
+export const CLOSE = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
+export const OPEN = "iptables -D INPUT -p tcp --dport 9443 -j REJECT";
+/** As in the EC2 example: a controller fails the balancer's health checks before it stops. */
+export const HOOKS = { beforeStop: [CLOSE, "sleep 30"], afterStart: [OPEN] };
+
+const CONTROLLERS = "c1 c2 c3 c4 c5 c6 c7";
+const WORKERS = "w1 w2 w3 w4 w5 w6";
+const TIMEOUTS = { ready: 60, api: 70 };
+
+export interface SceneStart extends SceneProgram {
+    /** Default: node-local load balancing. A function sets up another balancer and returns the external address. */
+    readonly balancer?: "nlb" | "nlb-no-hairpin" | "failover" | "spread" | "none" | ((sim: Simulation) => string);
+    /** The balancer's targets. Default: c1 to c7. */
+    readonly targets?: string;
+    readonly role?: "controller" | "controller+worker";
+}
+
+export class Scene {
+    /** The lines that the provider logged during the latest command. */
+    log: string[] = [];
+    /** The steps of the latest command. */
+    outcomes: readonly Outcome[] = [];
+    private address = ADDRESS;
+    private readonly listeners = new Set<(event: SimEvent) => void>();
+
+    private constructor(
+        readonly sim: Simulation,
+        readonly stack: Stack,
+        private readonly start: SceneStart,
+    ) {}
+
+    static async use(
+        seed: number,
+        start: SceneStart,
+        play: (scene: Scene) => Promise<void>,
+        edits: readonly Edit[] = [],
+    ): Promise<void> {
+        const sim = await startSimulation({ speed: 1, wobble: false, seed });
+        try {
+            const scene = new Scene(sim, new Stack("stack", await sim.anotherBastion(), edits), start);
+            scene.buildCluster();
+            sim.onEvent((event) => [...scene.listeners].forEach((listener) => listener(event)));
+            await scene.up();
+            await play(scene);
+        } finally {
+            sim.onEvent(undefined);
+            await sim.close();
+        }
+    }
+
+    get apps(): Applications {
+        return this.sim.cluster.apps;
+    }
+
+    /** The warnings of the latest command, one per line. */
+    get warnings(): string {
+        return this.log.filter((line) => line.includes("warning")).join("\n");
+    }
+
+    /** The Nodes that are Ready and not cordoned. */
+    get usable(): string[] {
+        return this.sim.cluster.store
+            .list(RESOURCES.nodes)
+            .filter(({ spec, status }) => isReady(status) && spec?.["unschedulable"] !== true)
+            .map(({ metadata }) => metadata.name);
+    }
+
+    /** The controllers that respond at the external address. */
+    get served(): string[] {
+        const routes = this.sim.hosts.map(() => this.sim.world.network.route(undefined, this.address, 6443));
+        return [...new Set(routes.flatMap((route) => (route.verdict === "open" ? route.host.name : [])))].sort();
+    }
+
+    /** The hosts that were reset, in order. */
+    get erased(): string[] {
+        return this.sim.events.filter(isReset).map(({ host = "" }) => host);
+    }
+
+    node(name: string): KubeObject | undefined {
+        return this.sim.cluster.store.get(RESOURCES.nodes, name);
+    }
+
+    /** `pulumi up`, with these changes to the first program; `all` and `plane` are merged. Returns the errors, or "". */
+    async tryUp(changes: Partial<SceneProgram> = {}, options: UpOptions = {}): Promise<string> {
+        const { sim, stack, start } = this;
+        const { program, dependencies } = await registerProgram(sim, stack, {
+            ...start,
+            ...changes,
+            all: { timeouts: TIMEOUTS, ...start.all, ...changes.all },
+            plane: { ...(start.role && { role: start.role }), ...start.plane, ...changes.plane },
+        });
+        return this.command((logged) => stack.up(program, logged), { ...options, dependencies });
+    }
+
+    async up(changes?: Partial<SceneProgram>, options?: UpOptions): Promise<void> {
+        assert.equal(await this.tryUp(changes, options), "");
+    }
+
+    /** Returns the errors, or "". */
+    refresh(): Promise<string> {
+        return this.command((logged) => this.stack.refresh(logged));
+    }
+
+    /** Returns the errors, or "". */
+    destroy(options?: UpOptions): Promise<string> {
+        return this.command((logged) => this.stack.up(new Map(), logged), options);
+    }
+
+    /** Kills the engine and the provider. The command returns the errors that it had until then. */
+    readonly kill = (): void => {
+        this.stack.suspend();
+        this.stack.kill();
+    };
+
+    /** Ctrl-C. */
+    readonly cancel = (): void => this.stack.cancel();
+
+    wait(seconds = 150): Promise<void> {
+        return sleep(seconds * 1000);
+    }
+
+    /** Returns a function that removes the listener. */
+    on(listener: (event: SimEvent) => void): () => void {
+        this.listeners.add(listener);
+        return () => void this.listeners.delete(listener);
+    }
+
+    once(matches: (event: SimEvent) => boolean, action: (event: SimEvent) => void): () => void {
+        const off = this.on((event) => {
+            if (!matches(event)) return;
+            off();
+            action(event);
+        });
+        return off;
+    }
+
+    addMachine(name: string): void {
+        this.sim.host(name, { address: `10.93.0.${11 + this.sim.hosts.length}` });
+    }
+
+    /** Sets the targets of the balancer at `ADDRESS`. */
+    retarget(names: string): void {
+        const { network } = this.sim.world;
+        const hosts = namesIn(names).map((name) => this.sim.find(name));
+        const group = network.targetGroups.get(ADDRESS);
+        if (group === undefined) return network.balance(ADDRESS, hosts, {}, this.start.balancer === "failover");
+        group.deregister(...group.targets.filter((host) => !hosts.includes(host)));
+        group.register(...hosts.filter((host) => !group.targets.includes(host)));
+    }
+
+    private buildCluster(): void {
+        const { sim, start } = this;
+        const { balancer, targets = CONTROLLERS, role = "controller+worker" } = start;
+        for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
+        if (balancer === "nlb" || balancer === "nlb-no-hairpin") sim.networkBalancer(ADDRESS, balancer === "nlb");
+        if (typeof balancer === "function") this.address = balancer(sim);
+        else this.retarget(targets);
+        const spec =
+            balancer === undefined
+                ? { network: { nodeLocalLoadBalancing: { enabled: true } } }
+                : { api: { externalAddress: this.address } };
+        const config = balancer === "none" ? {} : { spec };
+        const [first = "c1", ...others] = namesIn(start.cp);
+        sim.bootstrapController(first, config, { role });
+        // A balancer needs two health checks to admit a target.
+        sim.advance(30);
+        for (const name of others) sim.addSettled(name, role, config);
+        for (const name of workersOf(start)) sim.addSettled(name, "worker");
+        sim.advance(30);
+        addSystemPods(sim);
+    }
+
+    private async command(
+        run: (options: UpOptions) => Promise<readonly Outcome[]>,
+        options: UpOptions = {},
+    ): Promise<string> {
+        const log: string[] = (this.log = []);
+        const onOutput = (text: string): void => {
+            log.push(text.trimEnd());
+            if (process.env["SCENE_TRACE"] !== undefined) process.stderr.write(`${this.sim.now.toFixed(0)} s ${text}`);
+            options.onOutput?.(text);
+        };
+        this.outcomes = await run({ ...options, onOutput, env: { PULUMI_MKE_LOG: "normal", ...options.env } });
+        return this.outcomes.flatMap(({ node, error }) => (error ? `${node}: ${error.message}` : [])).join("\n");
+    }
+}
+
+/** Matches the start of a hook or a maintenance command. */
+export function ran(command: string, name?: string): (event: SimEvent) => boolean {
+    return ({ what, host, values }) =>
+        what === "run-command" && values?.["COMMAND"] === command && host === (name ?? host);
+}
+
+export function isCordon({ values }: SimEvent): boolean {
+    return values?.["body"]?.includes('"unschedulable":true') === true;
+}
+
+export function isEviction({ what }: SimEvent): boolean {
+    return what.endsWith("/eviction");
+}
+
+export function isReset({ kind, what }: SimEvent): boolean {
+    return kind === "program" && what === "reset";
+}
