@@ -105,6 +105,10 @@ export interface NodeObject {
     readonly ready: boolean;
     /** When Ready last changed, milliseconds since 1970; 0 where unknown. */
     readonly readySince: number;
+    /** When the Node registered, in milliseconds since 1970. */
+    readonly createdAt?: number;
+    /** It has been deleted, and a finalizer holds it. */
+    readonly deleting?: true;
     /** The kubelet's own explanation. Absent if the Node is Ready, or if the kubelet has stopped reporting. */
     readonly notReadyReason?: string;
     /** Unique names from `status.volumesAttached`; absent if there are none. */

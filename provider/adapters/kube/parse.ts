@@ -37,7 +37,9 @@ export const parseNode: Parser<NodeObject> = (json) => {
         annotations: metadata.map("annotations"),
         taints: spec.list("taints").map(parseTaint),
         resourceVersion: metadata.text("resourceVersion") ?? "",
+        ...(metadata.time("deletionTimestamp") !== undefined && { deleting: true }),
         ...defined({
+            createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || undefined,
             notReadyReason: notReadyReasonOf(ready),
             volumesAttached: nonEmpty(status.list("volumesAttached").map((volume) => volume.needed("name"))),
             podCidrs: nonEmpty(spec.texts("podCIDRs")),

@@ -4,6 +4,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { MISSED_ANNOTATION } from "../../model/restore";
 import { lifeOf } from "./alive";
+import { isScalingInOrOut } from "./autoscaled";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
 
@@ -136,6 +137,7 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
 
     const notReady = nodes
         .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name) && !missedRestore(node, cluster))
+        .filter((node) => !isWorker(node) || !isScalingInOrOut(node, now))
         .filter((node) => exempt.awaitingNetwork !== true || !awaitsNetwork(node));
     const workers = notReady.filter(isWorker);
     const limit = workerLimit(exempt, nodes.filter(isWorker).length);

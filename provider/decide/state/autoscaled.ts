@@ -1,0 +1,31 @@
+/** An autoscaler's Nodes are NotReady at both ends of their lives, which says nothing about the cluster (safety.md 22). */
+import type { NodeObject } from "../../model/cluster";
+import { OWNER_ANNOTATION } from "../host/names";
+
+/** A Node that has not become Ready by this age has failed to start. */
+const STARTUP_MS = 5 * 60_000;
+/** The kubelet dates its first condition by its own clock. */
+const CLOCK_SKEW_MS = 15_000;
+
+const TERMINATION_TAINTS = [
+    "ToBeDeletedByClusterAutoscaler",
+    "karpenter.sh/disrupted",
+    "aws-node-termination-handler/spot-itn",
+    "aws-node-termination-handler/asg-lifecycle-termination",
+    "node.cloudprovider.kubernetes.io/shutdown",
+];
+
+/** For a NotReady worker: no stack manages it, and it is starting or being terminated. `now` is by the API server's clock. */
+export function isScalingInOrOut(node: NodeObject, now: number): boolean {
+    return !(OWNER_ANNOTATION in node.annotations) && (isStarting(node, now) || isTerminating(node));
+}
+
+/** Its kubelet reports, and its Ready condition has not changed since it registered. */
+function isStarting({ createdAt, readySince, notReadyReason }: NodeObject, now: number): boolean {
+    if (createdAt === undefined || notReadyReason === undefined) return false;
+    return now - createdAt < STARTUP_MS && readySince - createdAt < CLOCK_SKEW_MS;
+}
+
+function isTerminating({ deleting, taints }: NodeObject): boolean {
+    return deleting === true || taints.some(({ key }) => TERMINATION_TAINTS.includes(key));
+}
