@@ -5,7 +5,8 @@ export const START_ONLY_WITH_DATA =
 
 const ALTERNATIVES =
     "If its cluster has a running controller, list that one in `cluster.controllers`. To destroy the cluster instead, set " +
-    '`onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
+    '`onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a standalone resource) ' +
+    'and `onUnreachable: "remove-from-cluster"`, run `pulumi up`, which stores them, and ' +
     "then remove the resource.";
 
 export const START_LONE_CONTROLLER =

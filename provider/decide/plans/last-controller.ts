@@ -38,8 +38,7 @@ export function planEndOfCluster(
     }
     if (onLastController !== "reset") {
         const what =
-            "it is the last controller: removing it destroys the cluster and all its data; " +
-            'onLastController is not "reset"';
+            "it is the last controller: removing it destroys the cluster and all its data, which the program does not allow";
         return { ...refuse(what, [], "quorum"), advice: END_OR_ADD };
     }
     const otherNodes = cluster.nodes.map(({ name }) => name).filter((name) => name !== nodeName);

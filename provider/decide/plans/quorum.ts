@@ -48,8 +48,8 @@ const BRING_BACK =
     `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
 /** For the last one, whose cluster ends with it. */
 export const END_OR_ADD =
-    'To destroy the cluster and all its data, set `onLastController: "reset"`, run `pulumi up` to store ' +
-    "the setting, then remove the resource. To keep the cluster, add another controller first.";
+    'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a ' +
+    "standalone resource), run `pulumi up` to store the setting, then remove it. To keep the cluster, add another controller first.";
 /** For a member that does not vote yet. */
 export const END_JOIN =
     "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +

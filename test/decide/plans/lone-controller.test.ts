@@ -91,8 +91,11 @@ describe("the end of a cluster", () => {
     it("needs that the program asks for it, and names the other Nodes that have to go before", () => {
         assert.deepEqual(end({}), { kind: "end-cluster", otherNodes: ["w1"] });
         const refusal = end({}, "fail");
-        assert.match(refusal.kind === "refuse" ? refusal.what : "", /onLastController is not "reset"/);
-        assert.match(refusal.kind === "refuse" ? (refusal.advice ?? "") : "", /set `onLastController: "reset"`, run/);
+        assert.match(refusal.kind === "refuse" ? refusal.what : "", /it is the last controller/);
+        assert.match(
+            refusal.kind === "refuse" ? (refusal.advice ?? "") : "",
+            /`onDestroy: "reset"`.*`onLastController: "reset"`/,
+        );
     });
 
     it("is refused while etcd has another member, on a machine that is not ours, and where it does not answer", () => {
