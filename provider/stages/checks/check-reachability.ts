@@ -44,12 +44,17 @@ export const checkReachability = stage(
                 ? controllerPaths(operation, await membersAmong(operation, controllers, deadline))
                 : workerPaths(operation);
         const balanced = paths.filter((path) => leadsToBalancer(path, operation));
-        const closed = await closedAmong(
-            paths.filter((path) => !balanced.includes(path)),
-            deadline,
-        );
+        const direct = paths.filter((path) => !balanced.includes(path));
+        const results = await Promise.all(direct.map((path) => closedAmong([path], deadline)));
+        const closed = results.flat();
         const waits = closed.length === 0 && operation.isDryRun !== true;
-        const advice = closed.length === 0 ? CHECK_BALANCER : OPEN_PORTS;
+        const advice =
+            closed.length === 0
+                ? CHECK_BALANCER
+                : adviceOnClosed(
+                      operation,
+                      direct.filter((_, at) => results[at]?.length !== 0),
+                  );
         closed.push(...(await closedAfterWarmUp(balanced, waits ? limit : limit.within(0))));
         if (closed.length > 0) {
             throw new RefusedError({
@@ -62,6 +67,17 @@ export const checkReachability = stage(
         return `${counted(paths.length, "path")} open`;
     },
 );
+
+/** A hook that fails the load balancer's health check stays in effect if its run is killed. */
+function adviceOnClosed({ inputs, clusterFacts }: HostOperation, closed: readonly Path[]): string {
+    const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    const hosts = closed.filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to)).map(({ to }) => to);
+    if (hosts.length === 0 || (inputs.hooks.beforeStop ?? []).length === 0) return OPEN_PORTS;
+    return (
+        `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.beforeStop\` is still in effect: ` +
+        `run the commands of \`hooks.afterStart\` on that host, then run \`pulumi up\` again. Otherwise: ${OPEN_PORTS}`
+    );
+}
 
 function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation): boolean {
     return (
