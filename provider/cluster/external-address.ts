@@ -1,14 +1,16 @@
 /** Finds out which controllers respond at the external address. Each has a serving certificate of its own. */
+import { isIP } from "node:net";
 import type { HostView } from "../adapters/host";
 import { servedCertificate } from "../adapters/host/serves-tls";
 import { externalServerOf, type HostPort } from "../adapters/k0s/api-address";
 import { Deadline } from "../basics/deadline";
 import { optional } from "../basics/optional";
-import { controllerAddresses, type Responders, withPort } from "../model/addresses";
+import { type AddressSample, controllerAddresses, withPort } from "../model/addresses";
 import type { ClusterFacts, Member } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 
 const HANDSHAKE_TIMEOUT = 3000;
+const RESOLVE_TIMEOUT = 15_000;
 /** A host makes up to `ROUNDS` times `CONNECTIONS` handshakes, which miss one of three targets in 1 of 17,000 cases. */
 const [ROUNDS, CONNECTIONS] = [8, 3];
 
@@ -19,11 +21,11 @@ export interface Sampling {
     readonly sources: readonly HostView[];
 }
 
-/** Connects to the external address until the result `suffices`, or until all sources have been tried. */
-export async function sampleResponders(
+/** Connects to every IP address of the external address until the result `suffices`, or until all sources have been tried. */
+export async function sampleAddress(
     { cluster, clusterFacts, sources }: Sampling,
-    suffices: (responders: Responders) => boolean,
-): Promise<Responders> {
+    suffices: (samples: readonly AddressSample[]) => boolean,
+): Promise<AddressSample[]> {
     const external = externalServerOf(cluster.config);
     if (external === undefined) return [];
     const known = await Promise.all(
@@ -32,21 +34,34 @@ export async function sampleResponders(
             certificate: await certificateOf(member, cluster, clusterFacts),
         })),
     );
-    const memberWith = (served: string): bigint[] => {
-        const ids = known.filter(({ certificate }) => certificate === served).map(({ id }) => id);
-        return ids.length === 1 ? ids : [];
+    const memberWith = (served: string): bigint | "unknown" => {
+        const [member, ...others] = known.filter(({ certificate }) => certificate === served);
+        return member !== undefined && others.length === 0 ? member.id : "unknown";
     };
-    const responders: bigint[][] = [];
+    const samples: AddressSample[] = [];
     for (const source of sources) {
-        const ids: bigint[] = [];
-        responders.push(ids);
-        // Two rounds without a response show that this source has no access.
-        for (let round = 0; round < (ids.length === 0 ? 2 : ROUNDS); round += 1) {
-            ids.push(...(await handshakes(source, external)).flatMap(memberWith));
-            if (suffices(responders)) return responders;
+        let addresses = await resolveOn(source, external.host);
+        const responding = new Set<string>();
+        for (let round = 1; round <= ROUNDS && addresses.length > 0; round += 1) {
+            const probes = addresses.map(async (address) => {
+                const served = await handshakes(source, { ...external, host: address });
+                if (served.length > 0) responding.add(address);
+                return { source: source.address, address, responses: served.map(memberWith) };
+            });
+            samples.push(...(await Promise.all(probes)));
+            if (suffices(samples)) return samples;
+            // Two rounds without a response show that this source has no access.
+            if (round === 2) addresses = [...responding];
         }
     }
-    return responders;
+    return samples;
+}
+
+/** A cloud's balancer has one IP address per zone, and sshd would always use the first that accepts. */
+async function resolveOn(source: HostView, host: string): Promise<string[]> {
+    const found =
+        isIP(host) === 0 ? await optional(source.resolve([host], Deadline.after(RESOLVE_TIMEOUT))) : undefined;
+    return [...new Set(found?.get(host) ?? [host])];
 }
 
 /** A warning if the external address leads to no API server from any of these hosts. */

@@ -91,5 +91,10 @@ export function controllerAddresses({ members, controlNodes, nodes, helper }: Cl
     ]);
 }
 
-/** For each host that connected to the external address, the IDs of the members whose API servers responded. */
-export type Responders = readonly (readonly bigint[])[];
+/** What one host's connections to one IP address of `spec.api.externalAddress` reached. */
+export interface AddressSample {
+    readonly source: string;
+    readonly address: string;
+    /** For each completed TLS handshake, the ID of the member whose certificate was served. */
+    readonly responses: readonly (bigint | "unknown")[];
+}

@@ -19,6 +19,8 @@ export const CHECK = {
     kubelet: "kubelet",
     /** The external load balancer uses this controller, among others. */
     balanced: "load-balancer",
+    /** The external address reaches an API server. */
+    external: "external-address",
 } as const;
 
 /** Followed by the name of a DaemonSet or of the balancer: its pod on the Node is Ready. */

@@ -1,6 +1,7 @@
 /** What connections to `spec.api.externalAddress` show about the controllers behind it (safety.md 37). */
-import type { Responders } from "../../model/addresses";
+import { type AddressSample, shareAddress } from "../../model/addresses";
 import { type ClusterFacts, memberIdIn } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
 import { departingControllers } from "./departing";
 
@@ -8,32 +9,82 @@ export interface Departure {
     /** The member that is about to leave or stop. */
     readonly own: bigint;
     readonly staying: readonly bigint[];
+    /** The balancer is known to use all its healthy targets, so it has no standby. */
+    readonly spreads?: boolean;
+    /** Round-robin DNS lists the controller's own address, which no other controller will take over. */
+    readonly ownAddresses?: readonly string[];
 }
 
 /**
  * - `covered`: the address leads to a controller that stays.
- * - `departing`: it spreads connections over several controllers, none of which stays.
+ * - `partial`: it does, but one of its IP addresses leads to this controller and to none that stays.
+ * - `departing`: it spreads connections, and none of its controllers stays.
  * - `sole`: it leads to this controller. That may be its last target, or the active one of a failover pair.
  * - `elsewhere`: it leads only to another departing controller, which is checked in its own turn.
- * - `unknown`: no controller was recognised behind it.
+ * - `unknown`: it serves a certificate that is no controller's, as with TLS termination.
+ * - `dead`: it completes no handshake.
  */
-export type Coverage = "covered" | "departing" | "sole" | "elsewhere" | "unknown";
+export type Coverage = "covered" | "partial" | "departing" | "sole" | "elsewhere" | "unknown" | "dead";
 
-export function coverageOf(responders: Responders, { own, staying }: Departure): Coverage {
-    const all = responders.flat();
-    if (all.some((id) => staying.includes(id))) return "covered";
-    if (responders.some(isSpread)) return "departing";
-    if (all.includes(own)) return "sole";
-    return all.length > 0 ? "elsewhere" : "unknown";
+export function coverageOf(samples: readonly AddressSample[], departure: Departure): Coverage {
+    const { own, staying, spreads = false, ownAddresses = [] } = departure;
+    const anyStays = (ids: readonly bigint[]): boolean => ids.some((id) => staying.includes(id));
+    const all = respondersIn(samples);
+    if (anyStays(all)) {
+        const balanced = samples.filter(({ address }) => !shareAddress([address], ownAddresses));
+        return respondersBy("address", balanced).some((ids) => ids.includes(own) && !anyStays(ids))
+            ? "partial"
+            : "covered";
+    }
+    if (all.length === 0) return hasResponse(samples) ? "unknown" : "dead";
+    if (all.length > 1 || spreads) return "departing";
+    return all.includes(own) ? "sole" : "elsewhere";
+}
+
+/** A round that recognises no controller does not withdraw an objection, and a balancer that has spread connections has no standby. */
+export function latestEvidence(known: Coverage, found: Coverage): Coverage {
+    if (known === "departing") return found === "covered" || found === "partial" ? found : known;
+    return known === "sole" && found === "unknown" ? known : found;
+}
+
+/** The name of an AWS Elastic Load Balancer. */
+export function isCloudBalancer(host: string): boolean {
+    return /\.elb\.([a-z0-9-]+\.)?amazonaws\.com(\.cn)?\.?$/i.test(host);
 }
 
 /** Only such a member can be expected back after a restart: a failover or a source hash may keep using another one. */
-export function isInRotation(responders: Responders, own: bigint): boolean {
-    return responders.some((ids) => isSpread(ids) && ids.includes(own));
+export function isInRotation(samples: readonly AddressSample[], own: bigint): boolean {
+    return respondersBy("source", samples).some((ids) => ids.length > 1 && ids.includes(own));
 }
 
-function isSpread(ids: readonly bigint[]): boolean {
-    return new Set(ids).size > 1;
+export function hasResponse(samples: readonly AddressSample[]): boolean {
+    return samples.some(({ responses }) => responses.length > 0);
+}
+
+/** The distinct members that responded. */
+export function respondersIn(samples: readonly AddressSample[]): bigint[] {
+    return [...new Set(samples.flatMap(({ responses }) => responses))].filter((id) => id !== "unknown");
+}
+
+function respondersBy(key: "source" | "address", samples: readonly AddressSample[]): bigint[][] {
+    const values = [...new Set(samples.map((sample) => sample[key]))];
+    return values.map((value) => respondersIn(samples.filter((sample) => sample[key] === value)));
+}
+
+/** The program allows the cluster's destruction and keeps no controller, and no worker is left to need the address. */
+export function isClusterEnding(
+    cluster: ClusterFacts,
+    { onLastController }: Pick<NodeInputs, "onLastController">,
+    departures: Departures,
+): boolean {
+    const { members, nodes } = cluster;
+    const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    const hasWorkers = nodes.some(
+        ({ name, addresses }) => !shareAddress(addresses, peers) && !departures.inFlight.includes(name),
+    );
+    if (onLastController !== "reset" || hasWorkers) return false;
+    const own = cluster.helper.clusterId;
+    return !departures.declared.some(({ kind, clusterId = own }) => kind === "controller" && clusterId === own);
 }
 
 /** The other members that the program keeps, or all others if it keeps none. */

@@ -8,7 +8,7 @@ import { filterHealth, type NodeHealth, POD_CHECK, withoutReasons } from "../../
 import { nodeNamed } from "../../model/named";
 import { FAILING_ANNOTATION, failingBeforeUpgrade } from "../../model/system-pods";
 import { unfinishedWork } from "../../model/turn";
-import { measureRotation } from "../checks/external-address";
+import { measureRotation } from "../checks/rotation";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { measureNetwork, readSystemFacts, reportedHealth } from "./measure";

@@ -81,6 +81,8 @@ export class Network {
         const address = oneSpelling(asked);
         if (from !== undefined && !from.powered) return { verdict: "blocked", host: undefined };
         if (from !== undefined && isLoopback(address)) return this.arrive(from, port, true, address);
+        const zones = this.names.get(address)?.filter((one) => this.targetGroups.has(one) || this.balancers.has(one));
+        if (zones !== undefined && zones.length > 0) return this.firstOpen(from, zones, port);
         const group = this.targetGroups.get(address);
         if (group !== undefined) {
             const target = group.pick(from);
@@ -94,6 +96,12 @@ export class Network {
         if (host === undefined || !host.powered || host.drops(from, port)) return { verdict: "blocked", host };
         const to = host.addresses.map(oneSpelling).includes(address) ? address : host.address;
         return this.arrive(host, port, host === from, to);
+    }
+
+    /** A client tries the addresses of a name in their order. */
+    private firstOpen(from: SimHost | undefined, [first = "", ...rest]: readonly string[], port: number): Route {
+        const route = this.route(from, first, port);
+        return route.verdict === "open" || rest.length === 0 ? route : this.firstOpen(from, rest, port);
     }
 
     /** No simulated pod listens, so a connection that arrives is refused. */

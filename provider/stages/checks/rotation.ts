@@ -1,0 +1,61 @@
+/** After a controller's turn, the external address must work as well as it did before (safety.md 37). */
+import { externalServerOf } from "../../adapters/k0s/api-address";
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { hasResponse, isInRotation, respondersIn } from "../../decide/state/external-address";
+import { type AddressSample, shareAddress } from "../../model/addresses";
+import type { Member } from "../../model/cluster";
+import { allPassed, CHECK, type NodeHealth, overrideAdvice } from "../../model/health";
+import { expectedOf } from "../node/node-host";
+import type { HostOperation } from "../operation";
+import { milestone, onlyWhere } from "../stage";
+import { balancedMember, sample } from "./external-address";
+
+const RETURNING = "waiting for the load balancer";
+
+/** For a controller's baseline. */
+export async function measureRotation(operation: HostOperation): Promise<NodeHealth> {
+    const own = balancedMember(operation)?.id;
+    if (own === undefined) return {};
+    const isUsed = (samples: readonly AddressSample[]): boolean => isInRotation(samples, own);
+    const samples = await sample(operation, operation.clusterFacts.members.length > 1 ? isUsed : hasResponse);
+    if (isUsed(samples)) return allPassed([CHECK.balanced]);
+    return allPassed(hasResponse(samples) ? [CHECK.external] : []);
+}
+
+/** A controller that was in rotation must be so again. Behind any other balancer, the address must respond again. */
+export const waitForRotation = onlyWhere(
+    (operation: HostOperation) =>
+        [CHECK.balanced, CHECK.external].some((check) => check in expectedOf(operation)) &&
+        externalServerOf(operation.cluster.config) !== undefined,
+    milestone(
+        RETURNING,
+        ({ timeouts }) => timeouts.api,
+        (operation: HostOperation, deadline: Deadline) =>
+            waitFor({
+                stage: RETURNING,
+                host: operation.inputs.host,
+                deadline,
+                interval: 2000,
+                advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.beforeStop\`. ${overrideAdvice(operation.nodeName)}`,
+                look: () => (CHECK.balanced in expectedOf(operation) ? probeRotation : probeAddress)(operation),
+            }),
+    ),
+);
+
+async function probeRotation(operation: HostOperation): Promise<Look<string>> {
+    const { clusterFacts, peerAddress } = operation;
+    // The facts may predate its recovery.
+    const members = clusterFacts.members
+        .filter(({ peerHosts }) => shareAddress(peerHosts, [peerAddress]))
+        .map((own): Member => ({ ...own, health: "healthy" }));
+    const isUsed = (samples: readonly AddressSample[]): boolean => respondersIn(samples).length > 0;
+    return isUsed(await sample({ ...operation, clusterFacts: { ...clusterFacts, members } }, isUsed))
+        ? { done: "it uses this controller again" }
+        : { seen: "the load balancer does not use this controller again" };
+}
+
+async function probeAddress(operation: HostOperation): Promise<Look<string>> {
+    return hasResponse(await sample(operation, hasResponse))
+        ? { done: "the external address responds" }
+        : { seen: "spec.api.externalAddress reaches no API server, although it did before this change" };
+}
