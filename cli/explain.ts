@@ -6,6 +6,8 @@ import type { Command } from "./command";
 import { filledIn, standaloneSection } from "./runbook";
 import { FILE, FILE_OPTIONS, type FileFlags, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";
+import { columns } from "./text";
+import { TOPIC_TITLES } from "./topic-titles";
 
 export const explain: Command = (program, terminal, does) =>
     program.command(
@@ -29,7 +31,8 @@ export const explain: Command = (program, terminal, does) =>
                 .check(({ file, node }) => node === undefined || file !== undefined || "--node requires a file"),
         ({ topic, file, node, timeout, ...flags }) => {
             const say = async (): Promise<ExitCode> => {
-                if (topic === undefined) terminal.stdout.write(`${TOPICS.join("\n")}\n`);
+                if (topic === undefined)
+                    terminal.stdout.write(`${columns(TOPICS.map((one) => [one, TOPIC_TITLES[one]])).join("\n")}\n`);
                 else if (file === undefined) terminal.stdout.write(standaloneSection(topic));
                 else return explainHere(terminal, { topic, file, node, timeout, ...flags });
                 return EXIT.fine;

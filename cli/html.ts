@@ -3,7 +3,7 @@ import type { Foresight, HostReport, HostState } from "../provider/inspect/host-
 import type { Inspection } from "../provider/inspect/inspection";
 import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
-import { faultTolerance, isExplainedByCluster, operationsOf, ownerInWords, STATE_WORDS } from "./text";
+import { conditionOf, faultTolerance, isExplainedByCluster, operationsOf, ownerInWords, STATE_WORDS } from "./text";
 
 /** One page that needs nothing else: it may be sent, printed, and read on a phone. */
 export function inspectionAsHtml(inspection: Inspection): string {
@@ -60,11 +60,11 @@ ${list(
 }
 
 function hostIn(host: HostReport, index: number): Markup {
-    const { name, host: address, role, state, error, scenario, owner, k0sVersion, drift = [], warnings = [] } = host;
+    const { name, host: address, role, state, error, owner, k0sVersion, drift = [], warnings = [] } = host;
     const facts = [address, role, k0sVersion, owner && ownerInWords(owner)].filter((fact) => fact !== undefined);
     return markup`<article id="host-${index}">
 <h3>${name} ${stateIn(state)}</h3>
-<p>${facts.join(" · ")}<br>${scenario?.title ?? ""}</p>
+<p>${facts.join(" · ")}<br>${conditionOf(host)}</p>
 ${error === undefined ? [] : [markup`<pre class="wrong">${error}</pre>`]}
 ${list("Drift", drift)}${list("Warnings", warnings)}
 <div class="plans">${operationsOf(host).map(([operation, foresight]) => planIn(operation, foresight))}</div>

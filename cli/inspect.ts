@@ -20,6 +20,11 @@ export const inspect: Command = (program, terminal, does) =>
             options
                 .positional("file", FILE)
                 .options(FILE_OPTIONS)
+                .option("steps", {
+                    type: "boolean",
+                    default: false,
+                    describe: "Print every plan with its steps, and every Node",
+                })
                 .option("json", { type: "boolean", default: false, describe: "Print JSON (see docs/cli.md)" })
                 .option("timeout", {
                     type: "number",
@@ -37,7 +42,7 @@ export const inspect: Command = (program, terminal, does) =>
                         !(bootstrap && file === STANDARD_INPUT) || "--bootstrap applies only to a hosts file",
                 )
                 .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
-        ({ file, json, html, timeout, bootstrap, ...flags }) => {
+        ({ file, steps, json, html, timeout, bootstrap, ...flags }) => {
             const look = async (): Promise<ExitCode> => {
                 const subjects = await subjectsIn(file, terminal, flags);
                 const progress = progressOn(terminal);
@@ -46,7 +51,7 @@ export const inspect: Command = (program, terminal, does) =>
                 );
                 const result = resultOf(found);
                 if (json) terminal.stdout.write(`${JSON.stringify({ result, ...found }, null, 4)}\n`);
-                else terminal.stdout.write(html ? inspectionAsHtml(found) : inspectionAsText(found));
+                else terminal.stdout.write(html ? inspectionAsHtml(found) : inspectionAsText(found, { steps }));
                 return CODES[result];
             };
             return does(look());

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import { InputError } from "../provider/basics/errors";
-import { formatWarnings, type Overrides } from "../provider/hosts-file";
+import { InputError, LocalFileError } from "../provider/basics/errors";
+import { formatWarnings, type HostsFile, type Overrides, type ReadOptions } from "../provider/hosts-file";
 import { hostsIn } from "../provider/hosts-file/read";
 import { type Subject, subjectInStack, subjectOf } from "../provider/inspect/inspection";
 import { nodesInStack } from "../provider/inspect/stack";
@@ -56,12 +56,23 @@ export async function subjectsIn(file: string, terminal: Terminal, flags: FileFl
     }
     const chosen = flags.strict === true ? "strict" : "prefer-legacy";
     const mode = flags.strict === undefined ? "prefer-strict" : chosen;
-    const { name, nodes, warnings } = hostsIn(file, { ...overridesOf(flags), mode });
+    const { name, nodes, warnings } = readHosts(file, { ...overridesOf(flags), mode });
     for (const warning of formatWarnings(name, warnings)) terminal.stderr.write(`warning: ${warning}\n`);
     return nodes.map(subjectOf);
 }
 
-/** Their cluster, as the functions take it; of several the first. */
+function readHosts(file: string, options: ReadOptions): HostsFile {
+    try {
+        return hostsIn(file, options);
+    } catch (error) {
+        if (!(error instanceof LocalFileError)) throw error;
+        throw error.advising(
+            "Pass the path of a hosts.yaml, k0sctl.yaml or mke4.yaml, or pass - and pipe in `pulumi stack export --show-secrets`.",
+        );
+    }
+}
+
+/** The first node's `cluster` input, in the form that `getKubeconfig` takes. */
 export function clusterOf([first]: readonly Subject[]): { readonly cluster: Subject["inputs"]["cluster"] | undefined } {
     return { cluster: first?.inputs.cluster };
 }

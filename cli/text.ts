@@ -2,8 +2,9 @@ import { documentPath } from "../provider/basics/documents";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import type { Foresight, HostReport } from "../provider/inspect/host-report";
 import { FINDING_HELPER, type Inspection } from "../provider/inspect/inspection";
+import { describeScenario } from "./scenarios";
 
-/** In words, for both the text and the page. */
+/** Shared by the text and HTML reports. */
 export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
     "as-described": "in sync",
     drift: "drift",
@@ -11,15 +12,27 @@ export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
     unknown: "unknown",
 };
 
-/** What is wrong with the cluster, if anything; then a table of the hosts, the plans for each, and the cluster's details. */
-export function inspectionAsText(inspection: Inspection): string {
+/**
+ * Prints what is wrong with the cluster, a table of the hosts, the findings for each host that has any, and the cluster's details.
+ * `steps` adds every plan with its steps, and every Node.
+ */
+export function inspectionAsText(inspection: Inspection, { steps = false } = {}): string {
     const { hosts, clusters } = inspection;
-    const rows = hosts.map((one) => [one.name, one.host, one.role, STATE_WORDS[one.state], rowOf(one), ownerOf(one)]);
+    const rows = hosts.map((one) => [
+        one.name,
+        one.host,
+        one.role,
+        STATE_WORDS[one.state],
+        conditionOf(one),
+        ownerOf(one),
+    ]);
+    const hasPlans = hosts.some((host) => operationsOf(host).length > 0);
     return [
         ...clusters.flatMap(headline),
-        ...columns([["NAME", "HOST", "ROLE", "STATE", "SCENARIO", "OWNER"], ...rows]),
-        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap(hostInWords),
-        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...clusterInWords(one)])),
+        ...columns([["NAME", "HOST", "ROLE", "STATE", "CONDITION", "OWNER"], ...rows]),
+        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap((host) => hostInWords(host, steps)),
+        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...clusterInWords(one, steps ? [] : hosts)])),
+        ...(hasPlans && !steps ? ["", "Add --steps for the details of every create, update and delete."] : []),
         "",
     ].join("\n");
 }
@@ -42,9 +55,8 @@ function headline(cluster: Inspection["clusters"][number]): string[] {
     ];
 }
 
-/** `2 VerdictHealthy`. */
-function rowOf({ scenario, verdict }: HostReport): string {
-    return [scenario?.number, verdict].filter((word) => word !== undefined).join(" ");
+export function conditionOf({ scenario }: HostReport): string {
+    return scenario === undefined ? "" : describeScenario(scenario.number);
 }
 
 function ownerOf({ owner }: HostReport): string {
@@ -55,52 +67,85 @@ export function ownerInWords({ stack, resource }: Owner): string {
     return `${resource} in ${stack}`;
 }
 
-function hostInWords(host: HostReport): string[] {
+function hostInWords(host: HostReport, withSteps: boolean): string[] {
     if (host.error !== undefined) return ["", host.name, ...indented(host.error.split("\n"))];
-    const { scenario, nodeName, k0sVersion, memberId, drift = [], warnings = [] } = host;
-    const facts = [
-        // A blank host is called so, and is no Node yet.
-        nodeName === undefined ? host.host : `node name ${nodeName}`,
+    const { drift = [], warnings = [] } = host;
+    const plans = operationsOf(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
+    const findings = [
+        ...drift.map((sentence) => `drift: ${sentence}`),
+        ...warnings.map((warning) => `warning: ${warning}`),
+        ...plans.flatMap(([name, plan]) => foresightInWords(name, plan, withSteps)),
+    ];
+    if (findings.length === 0) return [];
+    const facts = withSteps || host.state !== "as-described" ? [factsOf(host)] : [];
+    return ["", `${host.name}: ${conditionOf(host) || STATE_WORDS[host.state]}`, ...indented([...facts, ...findings])];
+}
+
+/** True for a delete that is refused or has notes, and for the plan of the next `up` unless the host is in sync. */
+function needsAttention({ owner, state }: HostReport, operation: string, plan: Foresight): boolean {
+    if (operation === "delete")
+        return "refused" in plan || (plan.notes.length > 0 && (plan.does !== "nothing" || owner !== undefined));
+    return state !== "as-described" && operation === (owner === undefined ? "create" : "update");
+}
+
+function factsOf({ host, nodeName, k0sVersion, memberId, verdict }: HostReport): string {
+    return [
+        nodeName === undefined ? host : `node name ${nodeName}`,
         ...(k0sVersion === undefined ? [] : [`k0s ${k0sVersion}`]),
         ...(memberId === undefined ? [] : [`etcd member ${memberId}`]),
-    ];
-    return [
-        "",
-        `${host.name}: ${scenario?.title ?? STATE_WORDS[host.state]}`,
-        ...indented([facts.join(", "), ...drift.map((sentence) => `drift: ${sentence}`)]),
-        ...indented(warnings.map((warning) => `warning: ${warning}`)),
-        ...operationsOf(host).flatMap(([name, foresight]) => indented(foresightInWords(name, foresight))),
-    ];
+        ...(verdict === undefined ? [] : [verdict]),
+    ].join(", ");
 }
 
-/** What could be done to it, in the order of a life. */
-export function operationsOf({ create, update, delete: remove }: HostReport): [name: string, foresight: Foresight][] {
+/** The host's plans, in lifecycle order. A refusal that quotes mkectl's title of the scenario gets the plain description. */
+export function operationsOf({
+    create,
+    update,
+    delete: remove,
+    scenario,
+}: HostReport): [name: string, foresight: Foresight][] {
     const all = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
-    return all.flatMap(([name, foresight]) => (foresight === undefined ? [] : [[name, foresight]]));
+    const plain = (plan: Foresight): Foresight =>
+        "refused" in plan && scenario !== undefined
+            ? {
+                  ...plan,
+                  refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`),
+              }
+            : plan;
+    return all.flatMap(([name, foresight]) => (foresight === undefined ? [] : [[name, plain(foresight)]]));
 }
 
-function foresightInWords(name: string, foresight: Foresight): string[] {
+function foresightInWords(name: string, foresight: Foresight, withSteps: boolean): string[] {
     if ("refused" in foresight) {
         const { refused, evidence, advice, topic } = foresight;
+        if (name === "delete" && !withSteps)
+            return [`${name}: refused, ${refused}${topic === undefined ? "" : ` (explain ${topic})`}`];
         const runbook = topic === undefined ? [] : [`Runbook: npx --no-install pulumi-mke explain ${topic}`];
         return [`${name}: refused, ${refused}`, ...indented([...evidence, ...(advice ? [advice] : []), ...runbook])];
     }
     const { does, steps, notes } = foresight;
-    const numbered = steps.map((step, i) => `${i + 1}. ${step}`);
+    const numbered = withSteps ? steps.map((step, i) => `${i + 1}. ${step}`) : [];
     return [`${name}: ${does}`, ...indented([...notes, ...numbered])];
 }
 
-function clusterInWords(cluster: ClusterReport): string[] {
+/** Omits the Ready, schedulable Nodes of `listed` hosts that are in sync. */
+function clusterInWords(cluster: ClusterReport, listed: readonly HostReport[]): string[] {
     const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
+    const inSync = new Set(listed.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName));
+    const shown = nodes.filter(({ name, ready, schedulable }) => !(ready && schedulable && inSync.has(name)));
     return [
         `cluster ${id}, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}`,
         faultTolerance(cluster),
         ...table("etcd members", members, memberRow),
         ...table("ghost members (in etcd, without a running controller)", ghosts, memberRow),
-        ...table("Nodes", nodes, ({ name, addresses, ready, schedulable, owner }) => [
-            ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
-            owner === undefined ? "" : ownerInWords(owner),
-        ]),
+        ...table(
+            shown.length < nodes.length ? `Nodes (${shown.length} of ${nodes.length})` : "Nodes",
+            shown,
+            ({ name, addresses, ready, schedulable, owner }) => [
+                ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
+                owner === undefined ? "" : ownerInWords(owner),
+            ],
+        ),
         ...table("locks", locks, ({ name, owner, heldFor }) => [name, ownerInWords(owner), `held for ${heldFor} s`]),
         ...table("unfinished operations", operations, ({ kind, host, owner, running }) => [
             ...[kind, host, ownerInWords(owner), running ? "running" : "interrupted"],
@@ -117,7 +162,7 @@ function memberRow({ id, name, addresses, role, healthy, k0sVersion }: MemberRep
     return [id, name, addresses.join(", "), role, healthy ? "healthy" : "unhealthy", k0sVersion ?? ""];
 }
 
-/** Nothing where there is none. */
+/** An empty table is omitted, with its title. */
 function table<T>(title: string, items: readonly T[], row: (item: T) => readonly string[]): string[] {
     return items.length === 0 ? [] : [`${title}:`, ...indented(columns(items.map(row)))];
 }

@@ -67,7 +67,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         const called = performance.now();
         const result = await action();
         const started = Math.max(called, run.turnStarts.get(nodeKey(kind, bag["owner"])) ?? 0);
-        logOf(bag).line(`${didBy(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
+        const log = rowLog(load.state().rowOf(bag), "status");
+        log.line(`${didBy(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
         return result;
     };
     /** Runs an operation that changes a node, and logs its result. */

@@ -34,18 +34,20 @@ export function rowLog({ name, urn }: Row, ordinary: "status" | "info"): Log {
     const [plain, send] = [prefixedLog(name), sink];
     if (send === undefined || urn === undefined) return plain;
     const level = levelIn(process.env) ?? "normal";
+    // With `--diff`, Pulumi prints lasting messages without their resources. A progress row is narrow, so there the name comes last.
+    const named = (text: string): string =>
+        ordinary === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
         line(text, from = "normal") {
             const isWarning = WARNING_LABEL.test(text) || DESTRUCTIVE.test(text);
             if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !DESTRUCTIVE.test(text)) return;
             const otherwise = from === "quiet" || level === "debug" ? "info" : ordinary;
             const severity = isWarning ? "warning" : otherwise;
-            // With `--diff`, Pulumi prints messages without their resources.
-            const message = printable((severity === "status" ? "" : `${name}: `) + text.replace(WARNING_LABEL, ""));
+            const message = printable(severity === "status" ? text : named(text.replace(WARNING_LABEL, "")));
             send({ urn, severity, message }, () => plain.line(text, from));
         },
         warn(text, stage) {
-            const message = printable(`${name}: ${withStage(text, stage)}`);
+            const message = printable(named(withStage(text, stage)));
             send({ urn, severity: "warning", message }, () => plain.warn(text, stage));
         },
         status(text) {

@@ -48,7 +48,12 @@ function readUpTo(path: string, limit: number): Buffer {
         }
         return buffer.subarray(0, length);
     } catch (cause) {
-        throw new LocalFileError({ stage: `reading ${path}`, what: messageOf(cause), cause });
+        const isMissing = (cause as NodeJS.ErrnoException).code === "ENOENT";
+        throw new LocalFileError({
+            stage: `reading ${path}`,
+            what: isMissing ? "the file does not exist" : messageOf(cause),
+            cause,
+        });
     } finally {
         if (file !== undefined) closeSync(file);
     }

@@ -46,7 +46,7 @@ describe("pulumi-mke", function () {
         }
         const { code, stderr } = await pulumiMke(["inspect", folder.file("nowhere.yaml")]);
         assert.equal(code, 4);
-        assert.match(stderr, /^reading .*nowhere\.yaml: ENOENT/);
+        assert.match(stderr, /^reading .*nowhere\.yaml: the file does not exist\n.*pulumi stack export/);
     });
 
     it("helps, and completes commands for the shell", async () => {
@@ -65,7 +65,9 @@ describe("pulumi-mke", function () {
             assert.ok(stdout.startsWith(`## ${topic}\n`) && stdout.length > 100);
             assert.equal(stdout.match(/^## /gm)?.length, 1);
         }
-        assert.deepEqual((await pulumiMke(["explain"])).stdout.trim().split("\n"), [...TOPICS]);
+        const list = (await pulumiMke(["explain"])).stdout;
+        assert.deepEqual(list.match(/^\S+(?= +\S)/gm), [...TOPICS]);
+        assert.match(list, /^ghost-member +An etcd member has no controller$/m);
     });
 
     it("converts files of k0sctl and mkectl into programs that the compiler accepts", async () => {

@@ -57,7 +57,10 @@ describe("pulumi-mke inspect", function () {
         const began = sim.events.length;
         const ended = await pulumiMke(["inspect", file]);
         assert.equal(ended.code, 0, ended.stdout);
-        assert.match(ended.stdout, /^w1 +10\.74\.0\.14 +worker +in sync +2 +w1 in acme\/infra\/prod$/m);
+        assert.match(ended.stdout, /^w1 +10\.74\.0\.14 +worker +in sync +running +w1 in acme\/infra\/prod$/m);
+        assert.ok(ended.stdout.trimEnd().split("\n").length <= 24, ended.stdout);
+        const detailed = await pulumiMke(["inspect", "--steps", file]);
+        assert.match(detailed.stdout, /^ +delete: remove\n +1\. /m);
         assert.match(ended.stderr, /^inspected 6 of 6: /m);
         assertNoSecret(ended);
         const events = sim.events.slice(began);
@@ -113,8 +116,8 @@ describe("pulumi-mke inspect", function () {
         assertNoSecret(ended);
         const text = inspectionAsText(found);
         assert.match(text, /^ghost members .*:\n +[0-9a-f]+ +10\.74\.0\.77 +voter +unhealthy$/m);
-        assert.match(text, /^x1: k0s installed, NOT part of this cluster.*\n(?: .*\n)*? +create: refused, scenario 5/m);
-        assert.match(text, /^n1: Clean host\n(?: .*\n)*? +create: refused, etcd member <unnamed> at 10\.74\.0\.77/m);
+        assert.match(text, /^x1: running in another cluster\n(?: .*\n)*? +create: refused, scenario 5/m);
+        assert.match(text, /^n1: blank host\n(?: .*\n)*? +create: refused, etcd member <unnamed> at 10\.74\.0\.77/m);
 
         const explained = await pulumiMke(["explain", "ghost-member", file]);
         assert.equal(explained.code, 0, explained.stderr);

@@ -39,7 +39,10 @@ describe("before a bootstrap", function () {
     it("inspect lists the steps that then run, and changes nothing", async () => {
         const found = await inspectAll();
         assert.deepEqual([resultOf(found), writesIn(sim)], ["drift", []]);
-        assert.match(inspectionAsText(found), /create: bootstrap\n.*sealing the first controller.*create: join\n/s);
+        assert.match(
+            inspectionAsText(found, { steps: true }),
+            /create: bootstrap\n.*sealing the first controller.*create: join\n/s,
+        );
         const { id } = await created(bootstrapProvider, inputsOf("c1"));
         const ran = await stagesOf(() =>
             created(controller, { ...inputsOf("c1"), intent: { ticket: { id, urn: "" } } }),

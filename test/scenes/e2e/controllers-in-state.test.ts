@@ -28,7 +28,7 @@ describeEngine("the state of a node with several controllers", (start) => {
         assert.deepEqual((await engine.outputs())["controllers"], { value: hosts, secret: false });
 
         assert.equal((await engine.outputsOf("w1"))["origin"], "joined");
-        assert.match(engine.output.join(""), /w1: joined after/);
+        assert.match(engine.output.join(""), /joined after \S+ s \[w1\]/);
 
         // Other ways to say the same, with the login of each controller or with that of the node.
         const each = hosts.map((host) => ({ host, connection }));

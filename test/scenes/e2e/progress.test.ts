@@ -18,7 +18,7 @@ describeEngine("what a person sees of an update", (start) => {
         const ofKind = (kind: string): string => seen.filter((line) => line.startsWith(`${urn} ${kind} `)).join("");
         assert.match(ofKind("status"), /waiting for the Node/);
         assert.match(engine.output.join(""), /w2 creating .*waiting for the Node/);
-        assert.match(messagesIn(engine.output.join("")), /^(w\d: joined after [\d.]+ s\n){2}$/);
+        assert.match(messagesIn(engine.output.join("")), /^(joined after [\d.]+ s \[w\d\]\n){2}$/);
 
         await engine.preview(program([], ["w1"]));
         assert.match(ofKind("warning"), /ERASED/);

@@ -28,7 +28,7 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         assert.equal(sizes.length, 1);
         const { status, origin } = await engine.outputsOf("c3");
         assert.deepEqual([status, origin], ["ready", "rebuilt"]);
-        assert.match(engine.output.join(""), /c3: rebuilt after/);
+        assert.match(engine.output.join(""), /rebuilt after \S+ s \[c3\]/);
         assert.deepEqual(await engine.refresh(), { same: 3 });
     });
 

@@ -59,7 +59,7 @@ describeEngine("a rolling upgrade of components", (start) => {
         await assert.rejects(engine.up(withPool(NEXT_PATCH)), /pool-early: cannot be upgraded: .*renamed to other/);
         sim.find("w1").hostName = "w1";
         assert.deepEqual(sim.events.filter(isRestart), []);
-        assert.match(engine.output.join(""), /warning: pool-late: not checked before the controllers/);
+        assert.match(engine.output.join(""), /warning: not checked before the controllers.* \[pool-late\]/);
 
         await engine.up(withPool(NEXT_PATCH));
         assert.deepEqual(sim.hosts.map(runningVersion), Array<string>(5).fill(NEXT_PATCH));

@@ -56,7 +56,7 @@ describe("control characters in what hosts and controllers say", () => {
             args: { ...programOf(sim, "w1"), host: "10.77.0.31" },
         });
         const found = await inspect([subject], { timeout: 60, told: () => undefined });
-        told.push(inspectionAsText(found), inspectionAsHtml(found), JSON.stringify(found));
+        told.push(inspectionAsText(found, { steps: true }), inspectionAsHtml(found), JSON.stringify(found));
         assert.match(told.join("\n"), /hidden/);
         for (const text of told) {
             assert.doesNotMatch(text, CONTROL);

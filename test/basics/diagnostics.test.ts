@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "mocha";
+import { rowLog, sendDiagnosticsTo } from "../../provider/basics/diagnostics";
+import type { Log } from "../../provider/basics/log";
+
+function sentBy(ordinary: "status" | "info", write: (log: Log) => void): string[] {
+    const sent: string[] = [];
+    sendDiagnosticsTo(({ severity, message }) => void sent.push(`${severity} ${message}`));
+    write(rowLog({ name: "w1", urn: "urn" }, ordinary));
+    return sent;
+}
+
+describe("a resource's row", () => {
+    afterEach(() => sendDiagnosticsTo(undefined));
+
+    it("starts with the stage during an operation, and names the resource only in lasting messages", () => {
+        const sent = sentBy("status", (log) => {
+            log.line("draining … 10 s so far");
+            log.warn("incomplete", "draining");
+            log.line("deleted", "quiet");
+        });
+        assert.deepEqual(sent, [
+            "status draining … 10 s so far",
+            "warning draining … incomplete [w1]",
+            "info deleted [w1]",
+        ]);
+    });
+
+    it("starts with the resource's name in a preview", () => {
+        assert.deepEqual(
+            sentBy("info", (log) => log.warn("it would be refused")),
+            ["warning w1: it would be refused"],
+        );
+    });
+});
