@@ -5,8 +5,10 @@ import { UPGRADING_ANNOTATION } from "./upgrade";
 
 const RESTARTING_ANNOTATION = "pulumi-mke/restarting";
 
-/** `restart`: k0s may stop, while the pods keep running. `reboot`: the pods may stop too. */
-export type Disruption = "none" | "restart" | "reboot";
+/** From the mildest to the worst. `runtime`: containerd restarts. `restart`: k0s may stop. Only in a `reboot` do the pods stop too. */
+export const DISRUPTIONS = ["none", "runtime", "restart", "reboot"] as const;
+
+export type Disruption = (typeof DISRUPTIONS)[number];
 
 /** On a Node, or the EtcdMember of a controller without one, until the turn has completed. They hold the other nodes back. */
 export const TURN_ANNOTATIONS = {

@@ -1,8 +1,8 @@
 /** Every check with which an update can refuse. `up` runs them before any hook, drain or stop, and a dry run those that write nothing. */
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
-import { isDisruptive } from "../decide/plans/plan-maintenance";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
+import { disrupts, hasChange, sequenceOf, withoutRepairs } from "../decide/plans/sequence";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { etcdStep } from "../model/etcd-upgrade";
@@ -20,7 +20,7 @@ import { checkCompatibility, validateSettings } from "../stages/upgrade/compatib
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, Result, step } from "./pipeline";
-import { expectedReinstall, RESTART_ONLY } from "./reinstall-node";
+import { expectedReinstall } from "./reinstall-node";
 import { checkOtherControllers } from "./restart";
 
 export interface UpgradeContext {
@@ -120,17 +120,17 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         needs: "host",
         reads: ["maintenance"],
         isExternal: true,
-        steps: (_, { disruption }) => disruption === "reboot" && checkRebootTool,
+        steps: (_, { sequence }) => disrupts(sequence, "reboot") && checkRebootTool,
     },
     {
         name: "the other controllers",
         needs: "cluster",
         // An upgrade or a maintenance waits for them instead, which its plan shows.
-        steps: (_, context) =>
-            context.upgrade?.restart !== true &&
-            !isDisruptive(context.maintenance) &&
-            reinstallOf(context)?.restart &&
-            checkOtherControllers,
+        steps: (operation, context) => {
+            const { sequence } = withComparedSettings(operation, context);
+            if (hasChange(sequence, "version", "commands", "reboot")) return false;
+            return disrupts(withoutRepairs(sequence), "restart") && checkOtherControllers;
+        },
     },
     {
         name: "the effects of a reboot",
@@ -142,17 +142,10 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     },
 ];
 
-/** The settings to write, and whether k0s restarts with them. A new version also serves as the restart for `restartTriggers`. */
-export function reinstallOf({
-    reinstall: { value },
-    changes,
-    upgrade,
-    rollback,
-    repair,
-}: UpdateContext): ReinstallPlan | undefined {
-    if (upgrade?.restart === true || rollback !== undefined) return value;
-    if (changes.restart) return { ...(value ?? RESTART_ONLY), restart: true };
-    return value && { ...value, restart: value.restart || repair.action === "start" };
+/** Replaces the plan's estimate with what the latest comparison of the settings has found. */
+export function withComparedSettings({ inputs }: HostOperation, context: UpdateContext): UpdateContext {
+    const changes = { ...context.changes, settingsRestart: context.reinstall.value?.restart === true };
+    return { ...context, changes, sequence: sequenceOf({ ...context, changes }, inputs) };
 }
 
 export function formerControllers({ previous }: Changes): string[] {

@@ -1,11 +1,13 @@
 /** The changes of one update, in their order. Whatever starts k0s also proves the node, so that a failure names its cause. */
 import { RefusedError } from "../basics/errors";
-import { isDisruptive } from "../decide/plans/plan-maintenance";
 import { needsNoRepair } from "../decide/plans/repair-plan";
-import type { RepairAction } from "../decide/tables/mending";
+import { type Change, disrupts, hasChange } from "../decide/plans/sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
+import { isBundle } from "../model/image-bundles";
+import { isContainerdDropIn } from "../model/upgrade";
 import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
-import { dropFiles, putFiles } from "../stages/files/program-files";
+import { waitForContainerd } from "../stages/files/containerd-restart";
+import { dropFiles, obsoleteFiles, putFiles } from "../stages/files/program-files";
 import { noteCommandsDone } from "../stages/maintenance/progress";
 import { liftOwnCordon } from "../stages/node/drain-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
@@ -16,59 +18,77 @@ import { foreseeReinstall } from "../stages/service/foresee-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
-import { formerControllers, reinstallOf, type UpdateContext } from "./before-update";
-import { patchHost, rebootIfDue, waitForHost } from "./maintain-host";
+import { formerControllers, type UpdateContext, withComparedSettings } from "./before-update";
+import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, Result, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
-import { reinstallNode } from "./reinstall-node";
+import { reinstallNode, RESTART_ONLY } from "./reinstall-node";
 import { waitForRestarted } from "./restart";
-import { dropFilesExcept, rollBackUpgrade, switchVersion, verifySwitched } from "./switch-version";
+import {
+    dropFilesExcept,
+    giveUpLeadership,
+    removeOldDropIns,
+    rollBackUpgrade,
+    switchVersion,
+    verifySwitched,
+} from "./switch-version";
 
-/** Files, version, commands, settings, reboot. On a broken node the maintenance comes first, because it may be the repair. */
-export const changeNode = pipeline(
-    (operation: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
-        const { changes, upgrade, rollback, maintenance, repair, resumes } = context;
-        const switches = upgrade?.restart === true || rollback !== undefined;
-        const runsCommands = maintenance?.from === "commands";
-        // A file that the program has taken back may be the damage. The old settings may still refer to the others.
-        const files = changes.files && [
-            putFiles,
-            resumes && step(dropFilesExcept, changes, () => changes.settings !== undefined),
-        ];
-        const commandsDone = runsCommands && (() => noteCommandsDone(operation, commandDeadline()));
-        const reboot = context.disruption === "reboot" && rebootIfDue;
-        const settingsAgain =
-            changes.settings &&
-            (switches || runsCommands || changes.files) &&
-            context.reinstall.from(foreseeReinstall, changes.settings);
-        const settings = [
-            step(reconfigure, context, switches ? "adopt" : repair.action),
-            changes.files && step(dropFiles, changes.previous.files),
-        ];
-        const proof = step(proveUnlessProven, context, onNewNode);
-        if (isDisruptive(maintenance) && !needsNoRepair(repair)) {
-            return [
-                files,
-                runsCommands && patchHost,
-                commandsDone,
-                reboot && [reboot, waitForApiAfterBoot],
-                step(changeVersion, context),
-                settingsAgain,
-                settings,
-                proof,
-            ];
-        }
+/** Applies the plan's changes. With `proof`, a proof follows the last one. */
+export const changeNode = pipeline((operation: HostOperation, context: UpdateContext, proof: Proof | undefined) => {
+    const { changes, sequence } = context;
+    // Running pods keep their images, so the removal of a bundle needs no proof.
+    const dropsFiles = obsoleteFiles(operation, changes.previous.files).some(
+        (path) => !isBundle(path, operation.inputs) && !isContainerdDropIn(path),
+    );
+    return [
+        sequence.map(({ kind }) => STEPS[kind](operation, context)),
+        changes.restart && warnUnlessRenewed,
+        proof && step(proveLastChange, context, proof, dropsFiles),
+    ];
+});
+
+interface Proof {
+    /** Restores the annotations and the cordon, if the Node has registered again. */
+    readonly onNewNode: Steps<HostOperation>;
+}
+
+type StepsOfChange = (operation: HostOperation, context: UpdateContext) => Steps<HostOperation>;
+
+const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
+    files: ({ hostFacts }, { changes, resumes }) => [
+        putFiles,
+        // A file of the failed attempt may be the damage. The old settings may still refer to the others.
+        resumes && step(dropFilesExcept, changes, () => changes.settings !== undefined),
+        changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
+    ],
+    version: (_, context) => step(changeVersion, context),
+    commands: (operation, context) => [
+        patchHost,
+        needsNoRepair(context.repair) && around(returnToServiceIfRefused, compareAgain(context)),
+        () => noteCommandsDone(operation, commandDeadline()),
+    ],
+    service: (_, context) => {
+        const { sequence, repair, changes } = context;
+        const isCompared =
+            sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && needsNoRepair(repair));
+        const redirected = new Result(repair.lostServer !== undefined);
         return [
-            // The switch writes them as late as it can.
-            switches ? step(changeVersion, context) : files,
-            runsCommands ? [patchHost, around(returnToServiceIfRefused, settingsAgain)] : settingsAgain,
-            commandsDone,
-            settings,
-            reboot,
-            proof,
+            !isCompared && compareAgain(context),
+            repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers(changes)),
+            step(applySettings, context, redirected),
         ];
     },
-);
+    "obsolete-files": (_, { changes }) => step(dropFiles, changes.previous.files),
+    reboot: (_, { repair, drain, sequence }) => [
+        step(rebootIfDue, drain && hasChange(sequence, "commands") && drainIfUncordoned),
+        !needsNoRepair(repair) && waitForApiAfterBoot,
+    ],
+};
+
+/** An earlier change may have replaced the files or the binary that the settings were checked against. */
+function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
+    return settings && reinstall.from(foreseeReinstall, settings);
+}
 
 /** With one or two controllers, no further step can check its lock until this one is back. */
 const waitForApiAfterBoot = pipeline(
@@ -87,39 +107,33 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
     );
 });
 
-const reconfigure = pipeline((_: HostOperation, context: UpdateContext, action: RepairAction) => {
-    const {
-        repair: { lostServer },
-        changes,
-    } = context;
-    const redirected = new Result(lostServer !== undefined);
+/** Settings come before the repair, because they may be what keeps the service from running. */
+const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
+    const { changes, repair, sequence, reinstall } = context;
+    const hasSwitched = hasChange(sequence, "version");
+    const action = isRedirected ? "start" : hasSwitched ? "adopt" : repair.action;
+    const isTriggered = changes.restart && !hasSwitched;
+    const plan = isTriggered ? { ...(reinstall.value ?? RESTART_ONLY), restart: true } : reinstall.value;
+    if (plan === undefined)
+        return [changes.settings && (() => noteSettings(operation, commandDeadline())), step(repairNode, action)];
+    const stopped = action === "start";
     return [
-        lostServer && redirected.from(redirectKubelet, lostServer, formerControllers(changes)),
-        pipeline<HostOperation>(() => step(applySettings, context, redirected.value ? "start" : action)),
-        changes.restart && warnUnlessRenewed,
+        plan.restart && giveUpLeadership,
+        step(reinstallNode, plan, { stopped }),
+        !plan.restart && !stopped && step(repairNode, action),
     ];
 });
 
-/** Settings come before the repair, because they may be what keeps the service from running. */
-const applySettings = pipeline((operation: HostOperation, context: UpdateContext, action: RepairAction) => {
-    const plan = reinstallOf(context);
-    if (plan === undefined)
-        return [
-            context.changes.settings && (() => noteSettings(operation, commandDeadline())),
-            step(repairNode, action),
-        ];
-    const stopped = action === "start";
-    return [step(reinstallNode, plan, { stopped }), !plan.restart && !stopped && step(repairNode, action)];
-});
-
-/** A maintenance always ends with a proof. A resumed turn needs one if none of its steps has given it. */
-const proveUnlessProven = pipeline(
-    ({ progress }: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
-        const { upgrade, maintenance, resumes, staysOpen } = context;
-        const maintains = maintenance !== undefined && maintenance.from !== "nothing";
-        const last = upgrade?.restart === false ? step(verifySwitched, upgrade) : undefined;
-        if (maintains) return [step(waitForHost, onNewNode), last ?? waitForNode];
-        return last ?? (resumes && !staysOpen && progress.health === undefined && [waitForKubelet, waitForNode]);
+const proveLastChange = pipeline(
+    (operation: HostOperation, context: UpdateContext, { onNewNode }: Proof, dropsFiles: boolean) => {
+        const { upgrade, maintenance, repair, resumes, staysOpen, sequence } = withComparedSettings(operation, context);
+        const ofVersion = upgrade?.restart === false ? step(verifySwitched, upgrade) : undefined;
+        if (maintenance !== undefined && maintenance.from !== "nothing")
+            return [step(waitForHost, onNewNode), ofVersion ?? waitForNode];
+        if (ofVersion !== undefined || staysOpen) return ofVersion;
+        const isProven = disrupts(sequence, "restart") || !needsNoRepair(repair);
+        if (!isProven) return [resumes && waitForKubelet, waitForNode];
+        return dropsFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
     },
 );
 

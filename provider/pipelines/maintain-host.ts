@@ -1,11 +1,12 @@
 import { runMaintenanceCommands } from "../stages/maintenance/commands";
-import { probeAgain, readNodesAgain } from "../stages/maintenance/fresh-facts";
+import { checkCordon, probeAgain, readNodesAgain } from "../stages/maintenance/fresh-facts";
 import { decideReboot, rebootHost, waitForBoot } from "../stages/maintenance/reboot";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { stretchLock } from "../stages/prove-lock";
 import { JOIN_LEASE_SECONDS } from "../stages/timing";
-import { pipeline, Result, step, type Steps } from "./pipeline";
+import { drain } from "./drain";
+import { pipeline, Result, type Steps } from "./pipeline";
 import { verifyRestarted, waitForRestarted } from "./restart";
 import { prepareToStop } from "./switch-version";
 
@@ -18,15 +19,21 @@ export const patchHost = pipeline((_: HostOperation) => [
     probeAgain,
 ]);
 
-/** Reboots the host if that is due. */
-export const rebootIfDue = pipeline(({ inputs }: HostOperation) => {
+/** If a reboot is due, runs `first` and reboots the host. */
+export const rebootIfDue = pipeline(({ inputs }: HostOperation, first: Steps<HostOperation>) => {
     const isDue = new Result(true);
-    return [inputs.maintenance?.reboot === "if-required" && isDue.from(decideReboot), step(rebootIf, isDue)];
+    const reboot = [first, prepareToStop, extendLock, rebootHost, waitForBoot, probeAgain];
+    return [
+        inputs.maintenance?.reboot === "if-required" && isDue.from(decideReboot),
+        pipeline<HostOperation>(() => isDue.value && reboot),
+    ];
 });
 
-const rebootIf = pipeline(
-    (_: HostOperation, isDue: boolean) => isDue && [prepareToStop, extendLock, rebootHost, waitForBoot, probeAgain],
-);
+/** The commands can take long, and another tool may uncordon the Node meanwhile. */
+export const drainIfUncordoned = pipeline((_: HostOperation) => {
+    const isUncordoned = new Result(false);
+    return [isUncordoned.from(checkCordon), pipeline<HostOperation>(() => isUncordoned.value && drain)];
+});
 
 /** Waits for k0s and the kubelet. A Node that was deleted meanwhile has lost its annotations and its cordon, which `onNewNode` restores. */
 export const waitForHost = pipeline(({ kind }: HostOperation, onNewNode: Steps<HostOperation>) => {

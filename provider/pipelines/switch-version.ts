@@ -27,12 +27,15 @@ interface Switch {
     readonly stopped: boolean;
 }
 
-/** Runs just before a node may go down, because another controller may have failed during the drain. */
-export const prepareToStop = pipeline((operation: HostOperation) => {
+/** An etcd leader that stops would stall the API until the next election. */
+export const giveUpLeadership = pipeline((operation: HostOperation) => {
     const own = ownMember(operation);
     const mayLead = own?.health === "healthy" && operation.clusterFacts.members.length > 1;
-    return [requireRestartable, mayLead && step(moveLeadership, operation.target, own)];
+    return mayLead && step(moveLeadership, operation.target, own);
 });
+
+/** Runs just before a node may go down, because another controller may have failed during the drain. */
+export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable, giveUpLeadership]);
 
 /** Restarts k0s with another binary. */
 export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => [
@@ -45,7 +48,7 @@ export const switchVersion = pipeline((operation: HostOperation, { changes, repl
 ]);
 
 /** Other obsolete files stay until the settings that refer to them have changed. */
-const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
+export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
     step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
 );
 

@@ -1,13 +1,12 @@
 /**
  * Every change to a running node (safety.md 36):
  *
- *     check → record the baseline → drain → change → prove → uncordon → verify → clear the record
+ *     check → record the baseline → hooks → drain → change → prove → uncordon → verify → clear the record
  */
 import { MkeError } from "../basics/errors";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
-import { isDisruptive } from "../decide/plans/plan-maintenance";
-import { needsNoRepair } from "../decide/plans/repair-plan";
+import { disrupts, holdsOf, withoutRepairs } from "../decide/plans/sequence";
 import { markerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { overrideAdvice } from "../model/health";
@@ -17,7 +16,7 @@ import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-v
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { waitForRotation } from "../stages/checks/rotation";
 import { takeBaseline } from "../stages/health/baseline";
-import { runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
+import { hasHook, runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
 import { backUpBefore } from "../stages/membership/backup";
@@ -27,110 +26,106 @@ import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { recordTurn, releaseTurn } from "../stages/record-turn";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
-import { checkBeforeUpdate, reinstallOf, type UpdateContext, updateContextOf } from "./before-update";
+import { checkBeforeUpdate, type UpdateContext, updateContextOf, withComparedSettings } from "./before-update";
 import { changeNode } from "./change-node";
 import { drain, stoppingK0s, whileUnavailable } from "./drain";
 import { around, on, pipeline, step, type Steps } from "./pipeline";
 import { markExisting, startsK0s } from "./reconcile-node";
 
-export const updateNode = pipeline((_: HostOperation, plan: NodeUpdate) => {
+export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
     return [
-        plan.disruption === "none" ? refuseWhileVersionsMove : checkVersions,
+        disrupts(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseWhileVersionsMove,
         step(checkBeforeUpdate, context),
-        step(applyUpdate, context),
+        pipeline<HostOperation>(() => afterChecks(operation, withComparedSettings(operation, context))),
     ];
 });
 
-const applyUpdate = pipeline((operation: HostOperation, context: UpdateContext) => {
-    const { upgrade, maintenance, repair, changes, disruption, resumes } = context;
-    const { kind, clusterFacts, hostFacts, nodeName } = operation;
-    const work = workOf(context);
+function afterChecks(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
+    const { maintenance, repair, changes, sequence, resumes, rollback } = context;
+    const { clusterFacts, hostFacts, nodeName } = operation;
+    const holds = holdsOf(context, sequence);
     const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
-    const isUnavailable = work.length > 0 || reinstallOf(context)?.restart === true;
-    const needsProof =
-        isUnavailable || resumes || repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
-    const rebootsOnlyController = disruption === "reboot" && kind === "controller" && clusterFacts.members.length === 1;
+    const repairs = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
+    const isUnavailable = holds.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
+    const needsProof = isUnavailable || resumes || repairs;
+    const stops = disrupts(sequence, "restart");
     // From here on, no error may claim that nothing was changed.
     const begun = { ...operation, begunBefore: operation.begunBefore || needsProof || changes.files };
-    const turn = around<HostOperation>(
-        (_, run) => withNextStep(operation, work, run),
-        on(begun, step(takeTurn, context, work)),
-    );
+    const proof = needsProof ? { onNewNode: [step(recordTurn, holds, false), context.drain && cordonNode] } : undefined;
+    const change = [
+        stoppingK0s<HostOperation>(stops ? begun : undefined, step(changeNode, context, proof)),
+        step(resumeService, context),
+    ];
+    const turn = [
+        step(prepareTurn, context),
+        around<HostOperation>(
+            (_, run) => withNextStep(operation, holds, run),
+            on(begun, [step(openTurn, context, holds), change, !context.staysOpen && step(closeTurn, context, holds)]),
+        ),
+    ];
     return [
-        stopsK0s(context) && step(checkExternalAddress, "stop"),
-        upgrade?.restart && isInService(operation) && runBeforeUpgrade,
-        // Before any change, so that a restored cluster has no cordon and no turn in progress.
-        upgrade?.isFirst ? step(backUpBefore, "upgrade") : rebootsOnlyController && step(backUpBefore, "reboot"),
-        !needsProof && on(begun, step(changeAndUncordon, context, [])),
+        stops && step(checkExternalAddress, "stop"),
+        !needsProof && on(begun, change),
         needsProof && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
         maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
         () => rememberRemovedId(operation, changes.previous),
         step(markExisting, needsProof || repair.action === "wait-ready"),
     ];
-});
-
-function stopsK0s(context: UpdateContext): boolean {
-    const { upgrade, rollback, maintenance, repair } = context;
-    const restarts = [
-        upgrade?.restart,
-        reinstallOf(context)?.restart,
-        repair.isPreventive,
-        repair.action === "restart",
-    ].includes(true);
-    return restarts || rollback !== undefined || isDisruptive(maintenance);
 }
 
-/** What holds the other nodes back until this turn has completed. The repair of a node that was broken before holds none back. */
-function workOf(context: UpdateContext): Work[] {
-    const { upgrade, maintenance, repair } = context;
-    const restarts = needsNoRepair(repair) && (repair.isPreventive === true || reinstallOf(context)?.restart === true);
-    const work: Work[] = [];
-    if (upgrade !== undefined) work.push("upgrade");
-    if (maintenance !== undefined && maintenance.from !== "nothing") work.push("maintenance");
-    return work.length === 0 && restarts ? ["restart"] : work;
-}
-
-const takeTurn = pipeline((operation: HostOperation, context: UpdateContext, work: readonly Work[]) => {
-    const { upgrade, staysOpen } = context;
-    const maintenance = work.includes("maintenance") ? context.maintenance : undefined;
-    const endsUpgrade = upgrade !== undefined || hasUnfinishedUpgrade(operation);
-    const { current } = markerOf(operation.hostFacts)?.maintenance ?? {};
+const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence }: UpdateContext) => {
+    const { kind, clusterFacts } = operation;
+    const runsHook = upgrade?.restart === true && isInService(operation) && hasHook(operation, "beforeUpgrade");
+    const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
     return [
-        step(takeBaseline, { isUpgrade: endsUpgrade }),
-        upgrade && step(recordUpgrade, upgrade),
-        maintenance?.from === "commands" && recordMaintenance,
-        step(recordTurn, work, work.includes("restart")),
-        maintenance && current !== undefined && current.bootId === undefined && waitForCommands,
-        context.drain && drain,
-        step(changeAndUncordon, context, [step(recordTurn, work, false), context.drain && cordonNode]),
-        // These follow the uncordon, because they may wait for pods on this node.
-        !staysOpen && [
-            waitForPendingChecks,
-            waitForRotation,
-            endsUpgrade && [runAfterUpgrade, completeUpgrade],
-            maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
-            step(releaseTurn, work),
-        ],
+        step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
+        // The hook may harm the node and then fail. It may also wait for long, so Ctrl-C still stops the node after it.
+        runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.requireGoAhead?.()],
+        // Before any change to the cluster, so that a restored one has no cordon and no turn in progress.
+        upgrade?.isFirst
+            ? step(backUpBefore, "upgrade")
+            : isOnlyController && disrupts(sequence, "reboot") && step(backUpBefore, "reboot"),
     ];
 });
 
-const changeAndUncordon = pipeline(
-    (operation: HostOperation, context: UpdateContext, onNewNode: Steps<HostOperation>) => {
-        const { clusterFacts, hostFacts, nodeName } = operation;
-        // An interrupted turn or removal may have run `beforeStop`.
-        const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
-        const { previous, labels, taints } = context.changes;
-        const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
-        return [
-            stoppingK0s<HostOperation>(stopsK0s(context) ? operation : undefined, step(changeNode, context, onNewNode)),
-            (stopsK0s(context) || wasInterrupted) && runAfterStart,
-            labels && step(reconcileLabels, previous.labels),
-            taints && step(reconcileTaints, previous.taints),
-            !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) && liftOwnCordon,
-        ];
-    },
-);
+const openTurn = pipeline(({ hostFacts }: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
+    const { upgrade, maintenance } = context;
+    const { current } = markerOf(hostFacts)?.maintenance ?? {};
+    return [
+        upgrade && step(recordUpgrade, upgrade),
+        maintenance?.from === "commands" && recordMaintenance,
+        step(recordTurn, holds, holds.includes("restart")),
+        holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
+        context.drain && drain,
+    ];
+});
+
+const resumeService = pipeline(({ clusterFacts, hostFacts, nodeName }: HostOperation, context: UpdateContext) => {
+    // An interrupted turn or removal may have run `beforeStop`.
+    const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
+    const { previous, labels, taints } = context.changes;
+    const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
+    return [
+        (disrupts(context.sequence, "restart") || wasInterrupted) && runAfterStart,
+        labels && step(reconcileLabels, previous.labels),
+        taints && step(reconcileTaints, previous.taints),
+        !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) && liftOwnCordon,
+    ];
+});
+
+/** Follows the uncordon, because these steps may wait for pods on this node. */
+const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
+    const maintenance = holds.includes("maintenance") ? context.maintenance : undefined;
+    const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
+    return [
+        waitForPendingChecks,
+        waitForRotation,
+        endsUpgrade && [runAfterUpgrade, completeUpgrade],
+        maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
+        step(releaseTurn, holds),
+    ];
+});
 
 /** An interrupted upgrade may have left the node down or drained. A hook that waits for healthy storage could then never pass. */
 function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {

@@ -1,4 +1,5 @@
 /** What a change does to a node, in words, from inputs and state alone. */
+import { isDeepStrictEqual } from "node:util";
 import { counted } from "../basics/text";
 import { withLogins } from "../inputs/controllers";
 import { shareAddress } from "../model/addresses";
@@ -7,6 +8,7 @@ import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
 import type { Disruption } from "../model/turn";
+import { isContainerdDropIn } from "../model/upgrade";
 import { controllersIn } from "../run/known-controllers";
 import { isStoredOnly, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
@@ -29,11 +31,22 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     );
     const others = [
         ...(has("files") ? ["files are written"] : []),
+        ...(has("files") && changesDropIns(old, news) ? ["containerd restarts"] : []),
         ...(has("labels", "taints") ? ["the Node is patched"] : []),
     ];
     if (interruptions.length > 0) return [...interruptions, ...others].join("; ");
     if (isStoredOnly(changed)) return "only stored; the node is not changed";
     return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
+}
+
+function changesDropIns({ role, files }: NodeOutputs, news: Bag): boolean {
+    const contents = (all: unknown): Bag =>
+        Object.fromEntries(
+            Object.entries(bagOf(all))
+                .filter(([path]) => isContainerdDropIn(path))
+                .map(([path, file]) => [path, bagOf(file)["content"] ?? bagOf(file)["sha256"]]),
+        );
+    return role !== "controller" && !isDeepStrictEqual(contents(files), contents(news["files"]));
 }
 
 const RESTART_OF_TWO =

@@ -3,6 +3,7 @@ import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
 import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { disrupts } from "../decide/plans/sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
@@ -61,7 +62,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 plan.kind === "repair" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
-                plan.disruption === "none"
+                !disrupts(plan.sequence, "runtime")
             );
         },
     });

@@ -14,7 +14,11 @@ import { type Limit, milestone, onlyWhere, stage } from "./stage";
 type Hook = keyof HookInputs;
 
 const limit: Limit = ({ timeouts }) => timeouts.hook;
-const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => (machine.inputs.hooks[hook] ?? []).length > 0;
+const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => hasHook(machine, hook);
+
+export function hasHook({ inputs }: Pick<Machine, "inputs">, hook: Hook): boolean {
+    return (inputs.hooks[hook] ?? []).length > 0;
+}
 
 const BUSY_INTERVAL = 2000;
 

@@ -20,6 +20,14 @@ export function differingFiles(
     });
 }
 
+/** The paths that an update may write or remove. `found` has only the files that pulumi-mke wrote. */
+export function changedContents(found: HostFacts["files"] = {}, wanted: NodeInputs["files"]): string[] {
+    return Object.keys({ ...found, ...wanted }).filter((path) => {
+        const [there, file] = [found[path], wanted[path]];
+        return there === undefined || file === undefined || there.sum !== wantedSum(file);
+    });
+}
+
 function isOwned(there: FileOnHost, { mode, owner, group }: HostFile): boolean {
     return there.mode === parseInt(mode, 8) && there.owner.includes(owner) && there.group.includes(group);
 }

@@ -5,14 +5,13 @@ import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { isOlder } from "../../model/k0s-version";
 import type { Maintenance } from "../../model/maintenance";
 import { nodeNamed } from "../../model/named";
-import type { Disruption } from "../../model/turn";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { identityOf } from "../host/taints";
 import type { Problem } from "../state/cluster-health";
 import { hasWorkingKubelet } from "../state/readiness";
 import { refuseRenamingRestart } from "../state/renamed";
 import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
-import { type Changes, expectsRestart } from "../tasks/changes";
+import type { Changes } from "../tasks/changes";
 import {
     isDisruptive,
     type MaintenanceSituation,
@@ -24,6 +23,7 @@ import type { Rollback } from "./plan-rollback";
 import { installedVersion, isSettled, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "./plan-upgrade";
 import type { Refusal } from "./refusal";
 import { needsNoRepair, type Repair } from "./repair-plan";
+import { disrupts, interruptsHealthyNode, type Sequence, sequenceOf } from "./sequence";
 import { type ApiAccess, strandedWorkers } from "./stranded";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
 
@@ -39,7 +39,7 @@ export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
 export interface TurnPlan {
     readonly upgrade: Upgrade | undefined;
     readonly maintenance: Maintenance | undefined;
-    readonly disruption: Disruption;
+    readonly sequence: Sequence;
     /** The program asks for the disruption, so it can wait. A repair never waits. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
@@ -52,7 +52,7 @@ export interface TurnPlan {
 }
 
 export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
-    const { target, host, inputs, repair, changes, rollback } = situation;
+    const { target, inputs, changes } = situation;
     const upgrade =
         target === undefined
             ? undefined
@@ -63,13 +63,13 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     if (refusal !== undefined) return refusal;
 
     const leavesService = upgrade?.restart === true || isDisruptive(maintenance);
-    const restarts = repair.isPreventive === true || expectsRestart(inputs, host, changes);
-    const reboots = isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never";
-    const isVoluntary = leavesService || (restarts && needsNoRepair(repair) && rollback === undefined);
+    const due = { ...situation, upgrade, maintenance };
+    const sequence = sequenceOf(due, inputs);
+    const isVoluntary = leavesService || interruptsHealthyNode(due, sequence);
     return {
         upgrade,
         maintenance,
-        disruption: reboots ? "reboot" : leavesService || restarts || rollback !== undefined ? "restart" : "none",
+        sequence,
         isVoluntary,
         drain: leavesService && whyNotDrained(situation) === undefined,
         resumes: awaitsProof(situation),
@@ -78,7 +78,7 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
             ...(isVoluntary ? failureBlockers(situation) : []),
             ...(leavesService ? healthBlockers(situation) : []),
         ],
-        warnings: reboots ? rebootWarnings(situation) : [],
+        warnings: disrupts(sequence, "reboot") ? rebootWarnings(situation) : [],
     };
 }
 

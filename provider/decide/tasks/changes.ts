@@ -4,7 +4,8 @@ import { environmentHash } from "../../model/environment";
 import type { HostFacts, KnownSettings, NodeSettings, OperationRecord } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import type { Work } from "../../model/turn";
-import { differingFiles } from "../host/file-drift";
+import { isContainerdDropIn } from "../../model/upgrade";
+import { changedContents, differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../host/flag-drift";
 import { unitAfter } from "../host/unit-flags";
 import { markerOf } from "../state/identity";
@@ -14,8 +15,12 @@ export interface Changes {
     /** The inputs of the last successful run. */
     readonly previous: NodeInputs;
     readonly files: boolean;
-    /** What k0s was given, if it needs other settings now. Applying them usually restarts k0s. */
+    /** A containerd drop-in is written or removed, for which k0s restarts containerd. */
+    readonly dropIns: boolean;
+    /** What k0s was given, if it needs other settings now. */
     readonly settings: KnownSettings | undefined;
+    /** The new settings need a restart. This is an estimate until the update has compared the files on the host. */
+    readonly settingsRestart: boolean;
     /** `restartTriggers` asks for a restart, whether or not the settings need one. */
     readonly restart: boolean;
     readonly labels: boolean;
@@ -39,11 +44,15 @@ export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Cha
     const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
     const hasNode = inputs.role !== "controller";
     const left = markerOf(host)?.operation;
+    // An adopted node gets the program's files only once they change.
+    const files = changed.includes("files") || differingFiles(markerOf(host), host.files, inputs.files).length > 0;
+    const settings = settingsToReplace(inputs, host, edit && settingsBefore(edit));
     return {
         previous,
-        // An adopted node gets the program's files only once they change.
-        files: changed.includes("files") || differingFiles(markerOf(host), host.files, inputs.files).length > 0,
-        settings: settingsToReplace(inputs, host, edit && settingsBefore(edit)),
+        files,
+        dropIns: files && hasNode && changedContents(host.files, inputs.files).some(isContainerdDropIn),
+        settings,
+        settingsRestart: settings !== undefined && differInEffect(inputs, host, settings),
         restart: requestsRestart || isPlainRestart(left),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
@@ -54,9 +63,8 @@ function isPlainRestart(record: OperationRecord | undefined): boolean {
     return record?.kind === "reinstall" && record.settings?.length === 0;
 }
 
-/** Whether the changes restart k0s, as far as the probe shows. Only the files on the host can prove that they do not. */
-export function expectsRestart(inputs: NodeInputs, host: HostFacts, { settings, restart }: Changes): boolean {
-    if (restart || settings === undefined) return restart;
+/** Taints, for example, take effect without a restart. */
+function differInEffect(inputs: NodeInputs, host: HostFacts, settings: KnownSettings): boolean {
     const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
     const wanted = settingsOf(inputs);
     return (

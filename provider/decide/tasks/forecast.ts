@@ -1,6 +1,7 @@
 import { kindOf } from "../../model/inputs";
 import { type Checked, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
 import { hasScheduledWork } from "../plans/plan-turn";
+import { disrupts } from "../plans/sequence";
 import { type Succession, withoutNodes } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
@@ -82,7 +83,9 @@ export function afterFirstChecks(
         const cluster = withoutNodes(checked.cluster, plan.removeFirst ?? []);
         if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, { ...checked, cluster }) ?? plan;
         if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersions(checked) ?? plan;
-        const renamed = plan.disruption !== "none" ? refuseRenamingRestart(plan.host, checked.nodeName) : undefined;
+        const renamed = disrupts(plan.sequence, "restart")
+            ? refuseRenamingRestart(plan.host, checked.nodeName)
+            : undefined;
         return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
     };
     const beginRemoval = (plan: OfOwner["remove"]): OfOwner["remove"] =>

@@ -14,6 +14,7 @@ import { planRebuild } from "../plans/rebuild";
 import { isRefusal, type Refusal, refuse, unchanged } from "../plans/refusal";
 import { repairFor } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
+import { disrupts, withoutRepairs } from "../plans/sequence";
 import type { RolloutSituation } from "../plans/turn-blockers";
 import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
 import { departingControllers, exemptDeparting } from "../state/departing";
@@ -68,8 +69,15 @@ export function decideRepair(facts: Facts): Repair | undefined {
 export function decideUpdate(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | Refusal {
     const decide = (assumed: Facts): UpdatePlan | Refusal => decideOnNode(assumed, edit);
     if (succession === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
-    const plan = withoutDead(facts, succession, decide, needsAllVoters);
+    // A controller restarts or rejoins only while all other members are healthy.
+    const plan = withoutDead(facts, succession, decide, (one) => {
+        if (one.kind !== "repair") return true;
+        return (
+            one.blockers.length === 0 && (hasScheduledWork(one) || disrupts(withoutRepairs(one.sequence), "restart"))
+        );
+    });
     if (plan.kind !== "repair" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
+    if (!disrupts(plan.sequence, "restart")) return plan;
     const what = blockForPendingJoins(facts, plan);
     return what === undefined
         ? plan
@@ -113,15 +121,6 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
             ? turn
             : { kind: "repair", ...update, ...turn, drift, ...(rollback ? { lookAgain: false } : wait) };
     });
-}
-
-/** A controller restarts or rejoins only while all other members are healthy. */
-function needsAllVoters(plan: UpdatePlan): boolean {
-    if (plan.kind !== "repair") return true;
-    return (
-        plan.blockers.length === 0 &&
-        (hasScheduledWork(plan) || plan.changes.settings !== undefined || plan.changes.restart)
-    );
 }
 
 /** The nodes that the program has dropped or replaced. A running removal is left out, because it uses up `maxUnavailable`. */

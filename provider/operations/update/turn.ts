@@ -1,6 +1,7 @@
 /** How the plan of an update takes part in the rollout. */
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
+import { disrupts, withoutRepairs } from "../../decide/plans/sequence";
 import { describeStop } from "../../decide/plans/turn-blockers";
 import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { adviceAmong, WOBBLE_MS } from "../../decide/state/cluster-health";
@@ -85,7 +86,8 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     try {
         await updateNode(operation, plan);
     } catch (error) {
-        if (plan.disruption !== "none" && progress.hostChanged && !isConnectionLost(error)) rollout.stopAt(nodeName);
+        const isDisruptive = disrupts(withoutRepairs(plan.sequence), "runtime");
+        if (isDisruptive && progress.hostChanged && !isConnectionLost(error)) rollout.stopAt(nodeName);
         throw error;
     }
     if (progress.isProven === true && plan.isVoluntary) rollout.noteProven(queueOf(round));

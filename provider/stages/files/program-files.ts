@@ -83,12 +83,12 @@ export const putFiles = onlyWhere(
 
 /** Takes away what the program names no longer; `before`: what it named. A file that was there before us is none of these. */
 export const dropFiles = onlyWhere(
-    (operation: Installation, before: NodeInputs["files"]) => dropped(operation, before).length > 0,
+    (operation: Installation, before: NodeInputs["files"]) => obsoleteFiles(operation, before).length > 0,
     stage(
         "removing files",
         COMMAND_SECONDS,
         async (operation: Installation, before: NodeInputs["files"], deadline: Deadline) => {
-            const unwanted = dropped(operation, before);
+            const unwanted = obsoleteFiles(operation, before);
             const needed = await bundlesInUse(operation, unwanted, deadline);
             const gone = unwanted.filter((path) => !needed.includes(path));
             if (gone.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
@@ -106,7 +106,8 @@ export const dropFiles = onlyWhere(
     ),
 );
 
-function dropped(operation: Installation, before: NodeInputs["files"]): string[] {
+/** The files that pulumi-mke wrote and the program no longer lists. */
+export function obsoleteFiles(operation: Installation, before: NodeInputs["files"]): string[] {
     const named = new Set([...Object.keys(before), ...Object.keys(filesNoted(operation))]);
     return [...named].filter((path) => !(path in operation.inputs.files) && isOurs(operation, path));
 }

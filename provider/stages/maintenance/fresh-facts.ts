@@ -3,7 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { nodeNamed } from "../../model/named";
 import { refuseRenamed } from "../node/wait-for-node";
 import type { HostOperation } from "../operation";
-import { answer, stage } from "../stage";
+import { answer, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 export const probeAgain = stage(
@@ -26,5 +26,16 @@ export const readNodesAgain = stage(
         Object.assign(operation, { clusterFacts: { ...clusterFacts, nodes } });
         return answer(nodeNamed(nodes, nodeName)?.uid !== nodeNamed(clusterFacts.nodes, nodeName)?.uid);
     },
+    { retriesApi: true },
+);
+
+/** Returns true if the drained Node has become schedulable. */
+export const checkCordon = stage(
+    "checking the cordon",
+    ({ timeouts }) => timeouts.api,
+    async ({ cluster, nodeName }: HostOperation) =>
+        (await cluster.kube.node(nodeName))?.unschedulable === false
+            ? answer(true, withWarning(`another client has uncordoned Node ${nodeName}, so it is drained again`))
+            : answer(false, "still cordoned"),
     { retriesApi: true },
 );

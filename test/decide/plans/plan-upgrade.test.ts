@@ -84,7 +84,7 @@ describe("planning an upgrade", () => {
 
     it("leaves a newer node alone", () => {
         const plan = decide("c3", {}, { target: "v1.36.1+k0s.0" });
-        assert.deepEqual(plan, { ...plan, upgrade: undefined, disruption: "none" });
+        assert.deepEqual(plan, { ...plan, upgrade: undefined, isVoluntary: false });
     });
 
     it("defers a controller for an unhealthy member, but not for a broken worker", () => {

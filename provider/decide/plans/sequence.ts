@@ -1,0 +1,84 @@
+/** The changes of one update, in their order, each with its disruption (safety.md 36). */
+import type { NodeInputs } from "../../model/inputs";
+import type { Maintenance } from "../../model/maintenance";
+import { type Disruption, DISRUPTIONS, type Work } from "../../model/turn";
+import type { Changes } from "../tasks/changes";
+import { isDisruptive } from "./plan-maintenance";
+import type { Rollback } from "./plan-rollback";
+import type { Upgrade } from "./plan-upgrade";
+import { needsNoRepair, type Repair } from "./repair-plan";
+
+export interface Change {
+    /** `service`: the kubelet's redirect, the settings and the repair, which share one start of k0s. */
+    readonly kind: "files" | "version" | "commands" | "service" | "obsolete-files" | "reboot";
+    readonly disruption: Disruption;
+    /** Only a repair causes the disruption, and nothing that the program has changed. */
+    readonly isRepair?: true;
+}
+
+export type Sequence = readonly Change[];
+
+/** Everything that an update has to do. */
+export interface DueWork {
+    readonly repair: Repair;
+    readonly changes: Changes;
+    readonly upgrade: Upgrade | undefined;
+    readonly rollback?: Rollback | undefined;
+    readonly maintenance: Maintenance | undefined;
+}
+
+export function sequenceOf(due: DueWork, inputs: Pick<NodeInputs, "maintenance">): Sequence {
+    const { repair, changes, upgrade, rollback, maintenance } = due;
+    const when = (isDue: boolean, kind: Change["kind"], disruption: Disruption): Change[] =>
+        isDue ? [{ kind, disruption }] : [];
+    const switches = upgrade?.restart === true || rollback !== undefined;
+    const files = when(changes.files, "files", changes.dropIns ? "runtime" : "none");
+    const version = when(switches, "version", "restart");
+    const commands = when(maintenance?.from === "commands", "commands", "restart");
+    const reboot = when(isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never", "reboot", "reboot");
+    const service = serviceChange(due, switches);
+    const obsolete = when(changes.files, "obsolete-files", "none");
+    // A restart tests a file's removal. But if new settings fail, the old ones return, and may need the file.
+    const configuration = changes.settings === undefined ? [obsolete, service] : [service, obsolete];
+    // On a broken node the maintenance comes first, because it may be the repair.
+    if (isDisruptive(maintenance) && !needsNoRepair(repair))
+        return [files, commands, reboot, version, ...configuration].flat();
+    // A change of version writes the files itself, as late as it can.
+    return [switches ? version : files, commands, ...configuration, reboot].flat();
+}
+
+/** The start of another version also serves as the repair, and as the restart for `restartTriggers`. */
+function serviceChange({ repair, changes }: DueWork, switches: boolean): Change[] {
+    const kind = "service";
+    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !switches))
+        return [{ kind, disruption: "restart" }];
+    if (repair.action === "restart" && !switches) return [{ kind, disruption: "restart", isRepair: true }];
+    const repairs = repair.lostServer !== undefined || (!switches && !needsNoRepair(repair));
+    return repairs || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
+}
+
+/** True if a change causes this disruption or a worse one. */
+export function disrupts(sequence: Sequence, atLeast: Disruption): boolean {
+    return sequence.some(({ disruption }) => DISRUPTIONS.indexOf(disruption) >= DISRUPTIONS.indexOf(atLeast));
+}
+
+export function withoutRepairs(sequence: Sequence): Sequence {
+    return sequence.filter(({ isRepair }) => isRepair !== true);
+}
+
+export function hasChange(sequence: Sequence, ...kinds: readonly Change["kind"][]): boolean {
+    return sequence.some(({ kind }) => kinds.includes(kind));
+}
+
+export function interruptsHealthyNode({ repair, rollback }: DueWork, sequence: Sequence): boolean {
+    return needsNoRepair(repair) && rollback === undefined && disrupts(sequence, "runtime");
+}
+
+/** The annotations that hold the other nodes back during the turn. A node that was broken before holds none back. */
+export function holdsOf(due: DueWork, sequence: Sequence): Work[] {
+    const { upgrade, maintenance } = due;
+    const holds: Work[] = [];
+    if (upgrade !== undefined) holds.push("upgrade");
+    if (maintenance !== undefined && maintenance.from !== "nothing") holds.push("maintenance");
+    return holds.length === 0 && interruptsHealthyNode(due, sequence) ? ["restart"] : holds;
+}

@@ -1,0 +1,26 @@
+import { type Deadline, waitFor } from "../../basics/deadline";
+import type { Machine } from "../operation";
+import { nothingToDo, type Outcome, stage } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+
+const STAGE = "waiting for containerd to restart";
+const PID_FILE = "/run/k0s/containerd.pid";
+/** Milliseconds. k0s stops containerd 3 s after the last change to a drop-in, and starts it 5 s later (k0s 1.36.3). */
+const RESTART_TIMEOUT = 15_000;
+
+/** Follows a change to the drop-ins. Without it, the old containerd would start the probe pod. */
+export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {
+    const readPid = async (): Promise<string | undefined> => (await target.readFile(PID_FILE, deadline))?.toString();
+    const before = await readPid();
+    if (before === undefined) return nothingToDo("k0s runs no containerd");
+    const patience = deadline.within(RESTART_TIMEOUT);
+    return waitFor<Outcome>({
+        stage: STAGE,
+        host: target.address,
+        deadline,
+        look: async () => {
+            if ((await readPid()) !== before) return { done: "restarted" };
+            return patience.expired ? { done: nothingToDo("no restart is pending") } : { seen: "it has not restarted" };
+        },
+    });
+});
