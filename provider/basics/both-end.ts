@@ -1,4 +1,4 @@
-/** Waits for both, also where one fails: nothing of an operation goes on after its failure, which is thrown then. */
+/** Waits until all promises have settled, then throws the first failure, so that no work continues after an operation has failed. */
 export async function bothEnd(...works: readonly (Promise<unknown> | undefined)[]): Promise<void> {
     const failed = (await Promise.allSettled(works.filter((work) => work !== undefined))).find(
         (work) => work.status === "rejected",

@@ -1,11 +1,11 @@
-/** In the words of OpenSSL, which Node passes on. */
+/** OpenSSL's messages, which Node.js passes on. */
 const OUT_OF_DATE = /certificate (?:is not yet valid|has expired)/;
 
 /** k0s issues its certificates for a year, and again at every start. `restartTriggers` needs the API, so it cannot renew expired ones. */
 export const RENEW_CERTIFICATES =
     "To renew them, set or change `restartTriggers` on the controllers and run `pulumi up`. Once they have expired, restart k0s on one controller at a time instead (`systemctl restart k0scontroller`).";
 
-/** What to do where TLS refused a certificate for its dates: they are judged by the clock of this machine. */
+/** Advice for a certificate that TLS rejected for its validity period, which is checked against the local clock. */
 export function adviceOnDates(failure: string): string | undefined {
     if (!OUT_OF_DATE.test(failure)) return undefined;
     return "Compare the clock of this machine with the controller's (`date -u` on both). If the local clock is correct, restart k0s on the controller to renew its certificates (`systemctl restart k0scontroller`). If several controllers are affected, restart one after another; the API returns once a majority has restarted. `restartTriggers` renews certificates only before they expire.";

@@ -1,13 +1,10 @@
 import { realpathSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 
-/** Of this package, from `dist/provider/basics`. */
+/** The package's root directory, as seen from `dist/provider/basics`. */
 const ROOT = join(__dirname, "..", "..", "..");
 
-/**
- * Path of one of this package's documents, `runbook.md` or `guides/…`, for a person who is where the program runs: as short as
- * it can be from there, absolute where it is nowhere below.
- */
+/** The path of a page in `docs/`, for messages: the shortest relative path if the page is below `from`, otherwise the absolute path. */
 export function documentPath(name: string, from = process.cwd(), root = ROOT): string {
     const own = join(root, "docs", name);
     const inside = [relative(from, own), join("node_modules", "pulumi-mke", "docs", name)].filter(
@@ -16,7 +13,7 @@ export function documentPath(name: string, from = process.cwd(), root = ROOT): s
     return inside.sort((one, other) => one.length - other.length)[0] ?? own;
 }
 
-/** A linked package, and pnpm's, are known by their real path only. */
+/** Compares real paths, because `npm link` and pnpm install packages as symbolic links. */
 function isSame(path: string, own: string): boolean {
     try {
         return realpathSync(path) === realpathSync(own);

@@ -1,9 +1,9 @@
 import { connect } from "node:net";
 import { MkeError } from "./errors";
 
-/** Milliseconds within which the kernel of this machine refuses a connection that nobody listens for. */
+/** Milliseconds to wait for the local kernel to refuse a connection to a closed port. */
 const REFUSAL_TIME = 2000;
-/** How often a process without anything to do looks whether its engine is still there; milliseconds. */
+/** Milliseconds between checks that the engine is still running. */
 const WATCH_INTERVAL = 5000;
 
 /** The Pulumi process that asked for this operation has ended; nothing new is started (safety.md 18). */
@@ -12,9 +12,9 @@ export class EngineGoneError extends MkeError {
 }
 
 /**
- * Fails when nobody listens any more where the engine that started this provider process did: its CLI was killed, and
- * whatever ran on would change a cluster that nobody records. The address is the last argument of a dynamic-provider
- * process (observed.md 12); other processes have no engine to lose. `what`: what does not happen then.
+ * Throws if the engine that started this provider process no longer listens. Its CLI was killed, so further changes to the cluster
+ * would not be recorded. The engine's address is the last argument of a dynamic provider process (observed.md 12); in other processes
+ * this does nothing. `what`: the consequence, for the error message.
  */
 export async function requireEngine(stage: string, what = "not started"): Promise<void> {
     const address = engineAddress(process.argv);
@@ -30,14 +30,14 @@ export async function requireEngine(stage: string, what = "not started"): Promis
 let engineIsGone = false;
 let operations = 0;
 
-/** Runs one of Pulumi's operations. When the engine has gone, the process ends with the last of them. */
+/** Runs a resource operation. If the engine has exited, the process exits after its last operation. */
 export async function asOperation<T>(operation: () => Promise<T>): Promise<T> {
     operations += 1;
     try {
         return await operation();
     } finally {
         operations -= 1;
-        if (engineIsGone) setImmediate(endIfIdle);
+        if (engineIsGone) setImmediate(exitIfIdle);
     }
 }
 
@@ -45,28 +45,28 @@ export function isOperating(): boolean {
     return operations > 0;
 }
 
-/** From now on this process ends by itself when its engine has gone and nothing is to be brought to an end: nobody else ends it. */
+/** Makes this process exit once its engine has exited and no operation is running. Nothing else would terminate it. */
 export function watchEngine(): void {
     const address = engineAddress(process.argv);
     if (address === undefined) return;
     const isGone = twiceInARow(() => refuses(address));
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
         engineIsGone ||= await isGone();
-        if (engineIsGone) endIfIdle();
+        if (engineIsGone) exitIfIdle();
     };
-    setInterval(() => void look(), WATCH_INTERVAL).unref();
+    setInterval(() => void check(), WATCH_INTERVAL).unref();
 }
 
-/** True with the second look in a row that is: a process that ends by mistake takes the whole update with it. */
-export function twiceInARow(look: () => Promise<boolean>): () => Promise<boolean> {
+/** Requires two consecutive positive checks, because a provider that exits by mistake fails the whole update. */
+export function twiceInARow(check: () => Promise<boolean>): () => Promise<boolean> {
     let count = 0;
     return async () => {
-        count = (await look()) ? count + 1 : 0;
+        count = (await check()) ? count + 1 : 0;
         return count >= 2;
     };
 }
 
-function endIfIdle(): void {
+function exitIfIdle(): void {
     if (operations === 0 && engineAddress(process.argv) !== undefined) process.exit(1);
 }
 
@@ -81,7 +81,7 @@ export function engineAddress(argv: readonly string[]): Address | undefined {
     return match?.groups ? { host: match.groups["host"] ?? "", port: Number(match.groups["port"]) } : undefined;
 }
 
-/** Any other answer, or none, may have its reason in this process or a machine that is busy. */
+/** Only ECONNREFUSED counts. A timeout or another error can be caused by this process or by a busy machine. */
 function refuses({ host, port }: Address): Promise<boolean> {
     return new Promise((resolve) => {
         const socket = connect({ host, port, timeout: REFUSAL_TIME });

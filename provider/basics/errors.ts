@@ -1,19 +1,19 @@
 /**
- * The errors of this package: `<stage> on <host>: <what failed> (exit N)`, the last lines of output, what to do.
- * Whether trying again can help is a property of the error, not of the place that catches it.
+ * Error classes. A message consists of `<stage> on <host>: <what failed> (exit N)`, the last lines of output, and advice. The error
+ * itself, not the code that catches it, determines whether a retry can help.
  */
 
 import type { Topic } from "./topics";
 import { documentPath } from "./documents";
 import { firstLine, printable } from "./text";
 
-/** The output a person needs to see why a command failed; more is noise in a Pulumi summary. */
+/** Enough lines to show why a command failed, without flooding Pulumi's summary. */
 const OUTPUT_LINES = 12;
 
 export interface ErrorDetails {
     /** What was being done, as in the log: `joining etcd`. */
     readonly stage: string;
-    /** Address of the host it was done on; absent where no single host is concerned. */
+    /** The host's address. Absent if the error does not concern a single host. */
     readonly host?: string | undefined;
     /** What failed, in one clause. */
     readonly what: string;
@@ -22,13 +22,13 @@ export interface ErrorDetails {
     readonly output?: string | undefined;
     /** What the reader should do now. */
     readonly advice?: string | undefined;
-    /** Section of `docs/runbook.md` that says how to look and how to repair. */
+    /** The section of `docs/runbook.md` that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;
 }
 
 export abstract class MkeError extends Error {
-    /** True where running the same step again may succeed without anybody changing anything. */
+    /** True if repeating the step may succeed without any intervention. */
     abstract readonly retryable: boolean;
 
     constructor(readonly details: ErrorDetails) {
@@ -54,15 +54,12 @@ export abstract class MkeError extends Error {
     }
 }
 
-/** The program asks for something impossible, alone or together with what was found; nothing was changed. */
+/** The inputs are invalid, or conflict with the observed state. Nothing was changed. */
 export class InputError extends MkeError {
     readonly retryable = false;
 }
 
-/**
- * A rule of safety or a cell of the matrix forbids the next step, which was not done. The advice says what an operation did before
- * it; mostly nothing.
- */
+/** A safety rule or the node matrix forbids the next step. The advice states what the operation had already changed, usually nothing. */
 export class RefusedError extends MkeError {
     readonly retryable = false;
 }
@@ -78,15 +75,15 @@ export class LocalFileError extends MkeError {
     readonly retryable = false;
 }
 
-/** Another machine answers at the address than the one that the operation was decided on; nothing was done on it. */
+/** The address now leads to a different machine than the operation was planned for. That machine was not changed. */
 export class OtherMachineError extends MkeError {
     readonly retryable = false;
 }
 
-/** A host or a server behind it could not be reached, or stopped answering. */
+/** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
     readonly retryable: boolean;
-    /** The machine itself said that nothing listens on the port; any other failure proves nothing of it. */
+    /** The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that. */
     readonly refused: boolean;
 
     constructor(details: ErrorDetails & { readonly retryable?: boolean; readonly refused?: boolean }) {
@@ -96,14 +93,14 @@ export class ConnectionError extends MkeError {
     }
 }
 
-/** The host presents another key than `hostKey` names: never retried, never worked around. */
+/** The host's key does not match `hostKey`. This is never retried or bypassed. */
 export class HostKeyError extends ConnectionError {
     constructor(details: ErrorDetails) {
         super({ ...details, retryable: false });
     }
 }
 
-/** A command on a host failed, or gave an answer that is not understood. */
+/** A remote command failed, or its output cannot be parsed. */
 export class CommandError extends MkeError {
     readonly retryable: boolean;
 
@@ -113,10 +110,10 @@ export class CommandError extends MkeError {
     }
 }
 
-/** The Kubernetes API, etcd or a registry answered with an error. */
+/** The Kubernetes API, etcd or a registry returned an error. */
 export class ApiError extends MkeError {
     readonly retryable: boolean;
-    /** HTTP status or gRPC code, where there is one. */
+    /** The HTTP status or gRPC code, if any. */
     readonly code: number | undefined;
 
     constructor(details: ErrorDetails & { readonly code?: number | undefined; readonly retryable?: boolean }) {
@@ -126,27 +123,27 @@ export class ApiError extends MkeError {
     }
 }
 
-/** A wait ended without the state waited for. `what` says what was last seen. */
+/** A wait timed out. `what` describes the last observed state. */
 export class TimeoutError extends MkeError {
     readonly retryable = true;
 }
 
-/** The same failure, with one more sentence for the reader. */
+/** Returns a copy of the error with one more sentence of advice. */
 export function withAdvice(error: CommandError | TimeoutError, sentence: string): CommandError | TimeoutError {
     return error.advising(sentence);
 }
 
-/** Somebody else holds the lock, or ours was lost. */
+/** Another operation holds the lock, or this operation has lost it. */
 export class LockError extends MkeError {
     readonly retryable = true;
 }
 
-/** The message of whatever was thrown; that of a parser may quote what it was given. */
+/** The message of any thrown value. Note that a parser's message may quote its input. */
 export function messageOf(error: unknown): string {
     return printable(error instanceof Error ? error.message : String(error));
 }
 
-/** The same in one line, for a log: without the output of commands and the advice. */
+/** The first line of the message, for logs. It omits command output and advice. */
 export function reasonOf(error: unknown): string {
     return firstLine(messageOf(error));
 }

@@ -1,4 +1,4 @@
-/** What was done to the text of a private key on its way here, if it shows. Quotes nothing of it. */
+/** Describes a recognisable formatting mistake in a private key, without quoting the key. */
 export function misspelling(text: string): string | undefined {
     if (/-----(\\r)?\\n/.test(text)) {
         return 'contains literal \\n instead of line breaks; restore them, e.g. key.replace(/\\\\n/g, "\\n")';

@@ -1,7 +1,7 @@
 import { type LogLevel, LEVELS } from "./log-levels";
 import { printable } from "./text";
 
-/** Environment variable that says how much is told; Pulumi hands its environment on to the provider process. */
+/** The environment variable that sets the log level. Pulumi passes its environment on to the provider process. */
 export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
@@ -18,7 +18,7 @@ export interface Log {
 export function prefixedLog(
     prefix: string,
     write: (line: string) => void = printLine,
-    level: LogLevel = levelNow(prefix, write),
+    level: LogLevel = currentLevel(prefix, write),
 ): Log {
     return textLog((text, from = "normal") => {
         if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
@@ -34,33 +34,32 @@ export function withStage(text: string, stage: string | undefined): string {
     return stage === undefined ? text : `${stage} … ${text}`;
 }
 
-/** Nobody hears it. */
 export const silentLog: Log = textLog(() => undefined);
 
-/** What the environment asks for; undefined: a word that is no level. */
+/** The configured log level, or undefined if the value is invalid. */
 export function levelIn(environment: NodeJS.ProcessEnv): LogLevel | undefined {
     const word = environment[LOG_VARIABLE] ?? "";
     return word === "" ? "normal" : LEVELS.find((level) => level === word);
 }
 
-let isUnknownTold = false;
+let hasReportedInvalidLevel = false;
 
-/** The word itself is not told: nobody knows what it is. */
-function levelNow(prefix: string, write: (line: string) => void): LogLevel {
+/** Reports an invalid value once. The value itself is not logged, because it could contain anything. */
+function currentLevel(prefix: string, write: (line: string) => void): LogLevel {
     const level = levelIn(process.env);
-    if (level === undefined && !isUnknownTold) {
-        isUnknownTold = true;
+    if (level === undefined && !hasReportedInvalidLevel) {
+        hasReportedInvalidLevel = true;
         write(`${prefix}: ${LOG_VARIABLE} must be one of ${LEVELS.join(", ")}; using normal`);
     }
     return level ?? "normal";
 }
 
-// A killed CLI leaves pipes without a reader; the operation goes on to a safe end without being heard.
+// A killed CLI leaves broken pipes. Ignore write errors, so that the operation can continue to a safe stopping point.
 for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 
 let output: { write(text: string): unknown } | undefined;
 
-/** All lines of this process go there from now on; undefined: to standard output. For commands that answer there themselves. */
+/** Redirects this process's log, for commands that print their result on standard output. Undefined restores standard output. */
 export function logInto(stream: typeof output): void {
     output = stream;
 }

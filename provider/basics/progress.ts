@@ -3,7 +3,7 @@ import type { Log } from "./log";
 import { firstLine } from "./text";
 import { namingLimit } from "./time-limit";
 
-/** Milliseconds between the first two lines about a wait; the pause doubles from line to line, up to the longest. */
+/** Milliseconds between the first two progress lines. The pause doubles after each line, up to `LONGEST_PAUSE`. */
 const FIRST_PAUSE = 10_000;
 const LONGEST_PAUSE = 60_000;
 /** Shorter stages would only flicker on a row, and fill a non-interactive log. */
@@ -14,7 +14,7 @@ function longer(pause: number): number {
 }
 
 /**
- * Tells when a line about a wait is due that looks again and again: at once, then more and more seldom. `now`: a clock in
+ * Throttles the log of a polling loop. The returned function is true on its first call, then at growing intervals. `now`: a clock in
  * milliseconds.
  */
 export function seldom(now: () => number = () => performance.now()): () => boolean {
@@ -29,11 +29,11 @@ export function seldom(now: () => number = () => performance.now()): () => boole
 }
 
 /**
- * Runs the action and says every now and then that it still runs, and what it waits for, as the last look found it:
+ * Runs the action, and periodically logs the elapsed time and the last observed state:
  *
  *     c2: joining etcd … 10 s so far: member f03 is a learner
  *
- * The action is given the deadline back, through which a wait tells what it sees. `first`: milliseconds until the first line.
+ * The action reports that state through the deadline that it receives. `first`: milliseconds until the first line.
  */
 export async function tellingProgress<T>(
     log: Log,
@@ -44,11 +44,11 @@ export async function tellingProgress<T>(
 ): Promise<T> {
     let seen: string | undefined;
     const started = performance.now();
-    const tell = (): void => {
+    const logProgress = (): void => {
         const seconds = Math.round((performance.now() - started) / 1000);
         log.line(`${name} … ${seconds} s so far${seen === undefined ? "" : `: ${firstLine(seen)}`}`);
     };
-    const stop = repeatedly(tell, first);
+    const stop = repeatedly(logProgress, first);
     const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), NOTICEABLE);
     try {
         return await action(deadline.heardBy((what) => (seen = what)));
@@ -60,7 +60,7 @@ export async function tellingProgress<T>(
     }
 }
 
-/** Answers how to end it. */
+/** Returns a function that stops the repetition. */
 function repeatedly(action: () => void, firstPause: number): () => void {
     let timer: NodeJS.Timeout;
     const next = (pause: number): void => {

@@ -1,39 +1,38 @@
 import { before, type Deadline } from "./deadline";
 
-interface Place {
-    /** Enters only while fewer are inside. */
+interface Waiter {
+    /** The waiter starts only while fewer than this many callers are active. */
     readonly accepts: number;
     readonly enter: () => void;
     readonly turn: Promise<void>;
 }
 
-/** How somebody takes part in a queue. */
-export interface Patience {
-    /** Comes in only while fewer are inside; default: as many as the queue lets in. Whoever comes later waits behind. */
+export interface QueueOptions {
+    /** Start only while fewer than this many callers are active. Later callers wait behind this one. Default: the queue's limit. */
     readonly accepts?: number;
-    /** Hears, where there is a wait, how many are ahead. */
+    /** Called with the number of callers ahead, if this caller has to wait. */
     readonly waiting?: (ahead: number) => void;
 }
 
-/** Lets so many in at once; first come, first served, within this process. */
+/** An in-process FIFO semaphore. */
 export class Queue {
-    private inside = 0;
-    private readonly places: Place[] = [];
+    private active = 0;
+    private readonly waiters: Waiter[] = [];
 
     constructor(private limit: number) {}
 
-    /** How many are inside. */
+    /** The number of active callers. */
     get busy(): number {
-        return this.inside;
+        return this.active;
     }
 
     get isUnused(): boolean {
-        return this.inside === 0 && this.places.length === 0;
+        return this.active === 0 && this.waiters.length === 0;
     }
 
-    async run<T>(action: () => Promise<T>, { accepts = Infinity, waiting }: Patience = {}): Promise<T> {
-        const { turn } = this.line(accepts);
-        if (this.places.length > 0) waiting?.(this.places.length - 1 + this.inside);
+    async run<T>(action: () => Promise<T>, { accepts = Infinity, waiting }: QueueOptions = {}): Promise<T> {
+        const { turn } = this.enqueue(accepts);
+        if (this.waiters.length > 0) waiting?.(this.waiters.length - 1 + this.active);
         await turn;
         try {
             return await action();
@@ -42,64 +41,67 @@ export class Queue {
         }
     }
 
-    /** Waits for a place; `onTimeout` makes the error when the deadline comes first. Answers how to give it back. */
+    /** Waits for a slot, and returns a function that releases it. Throws the result of `onTimeout` if the deadline passes first. */
     async enter(deadline: Deadline, onTimeout: () => Error): Promise<() => void> {
-        const place = this.line(Infinity);
+        const waiter = this.enqueue(Infinity);
         try {
-            await before(deadline, place.turn, onTimeout);
+            await before(deadline, waiter.turn, onTimeout);
         } catch (error) {
-            const at = this.places.indexOf(place);
-            if (at >= 0) this.places.splice(at, 1);
-            // The turn came at the same moment: it goes to the next one.
+            const at = this.waiters.indexOf(waiter);
+            if (at >= 0) this.waiters.splice(at, 1);
+            // The slot was granted just as the deadline passed, so pass it on.
             else this.leave();
             throw error;
         }
         return once(() => this.leave());
     }
 
-    /** From now on fewer; never less than one. */
+    /** Lowers the limit, but never below one. */
     lowerTo(limit: number): void {
         this.limit = Math.max(1, Math.min(this.limit, limit));
     }
 
-    /** Lets everybody in, now and later. */
+    /** Removes the limit, for current and future waiters. */
     openAll(): void {
         this.limit = Infinity;
         this.admit();
     }
 
-    private line(accepts: number): Place {
+    private enqueue(accepts: number): Waiter {
         let enter: () => void = () => undefined;
         const turn = new Promise<void>((resolve) => (enter = resolve));
-        const place: Place = { accepts, enter, turn };
-        this.places.push(place);
+        const waiter: Waiter = { accepts, enter, turn };
+        this.waiters.push(waiter);
         this.admit();
-        return place;
+        return waiter;
     }
 
     private leave(): void {
-        this.inside -= 1;
+        this.active -= 1;
         this.admit();
     }
 
     private admit(): void {
-        for (let next = this.places[0]; next !== undefined && this.hasRoomFor(next); next = this.places[0]) {
-            this.places.shift();
-            this.inside += 1;
+        for (let next = this.waiters[0]; next !== undefined && this.hasRoomFor(next); next = this.waiters[0]) {
+            this.waiters.shift();
+            this.active += 1;
             next.enter();
         }
     }
 
-    private hasRoomFor({ accepts }: Place): boolean {
-        return this.inside < Math.min(this.limit, accepts);
+    private hasRoomFor({ accepts }: Waiter): boolean {
+        return this.active < Math.min(this.limit, accepts);
     }
 }
 
-/** Queues by name; one is forgotten once nobody uses it. */
+/** Named queues, each of which is dropped once it is unused. */
 export class Queues {
     private readonly all = new Map<string, Queue>();
 
-    /** Runs the action while at most `accepts` are inside the queue of that name. `waiting`: how many are ahead, where there is a wait. */
+    /**
+     * Runs the action once fewer than `accepts` callers are active in the named queue. `waiting` receives the number of callers ahead,
+     * if any.
+     */
     async run<T>(
         name: string,
         accepts: number,

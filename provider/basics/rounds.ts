@@ -2,10 +2,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { before, Deadline } from "./deadline";
 import { inTurn } from "./turns";
 
-/** A round that takes longer than this is not waited for: the next one begins beside it. Milliseconds. */
-const PATIENCE = 1000;
-/** Where many ask, the next round begins after a rest that is as long as the last one took, so that it serves more; but no longer. */
-const LONGEST_REST = 500;
+/** Milliseconds after which the next round starts, even if the current round is still running. */
+const MAX_WAIT = 1000;
+/**
+ * After a round with several callers, the next is delayed by that round's duration, up to this many milliseconds, to batch more
+ * callers.
+ */
+const MAX_DELAY = 500;
 
 interface Round<Question, Answer> {
     readonly questions: Question[];
@@ -13,17 +16,17 @@ interface Round<Question, Answer> {
 }
 
 /**
- * Finds something out for all who ask at about the same time. What somebody gets was begun after they asked, never before: who
- * comes while a round is under way waits for the next one, which serves everybody who has come until it begins.
+ * Batches concurrent reads into rounds. A result is never stale: its read always starts after the call. Callers that arrive during a
+ * round wait for the next round, and share its result.
  */
 export class Rounds<Question, Answer> {
     private next: Round<Question, Answer> | undefined;
-    /** Ends when the latest round has ended, or is not waited for any longer. */
+    /** Resolves when the next round may start. */
     private turn: Promise<void> = Promise.resolve();
 
     constructor(
         private readonly find: (questions: readonly Question[]) => Promise<Answer>,
-        private readonly patience = PATIENCE,
+        private readonly maxWait = MAX_WAIT,
     ) {}
 
     ask(question: Question): Promise<Answer> {
@@ -45,9 +48,9 @@ export class Rounds<Question, Answer> {
             () => undefined,
             () => undefined,
         );
-        const over = before(Deadline.after(this.patience), ended, () => new Error("late")).catch(() => undefined);
+        const over = before(Deadline.after(this.maxWait), ended, () => new Error("late")).catch(() => undefined);
         this.turn = over.then(() =>
-            questions.length > 1 ? sleep(Math.min(performance.now() - began, LONGEST_REST)) : undefined,
+            questions.length > 1 ? sleep(Math.min(performance.now() - began, MAX_DELAY)) : undefined,
         );
         return answer;
     }

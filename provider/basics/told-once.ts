@@ -1,9 +1,9 @@
 import { MkeError } from "./errors";
 
 /**
- * What Pulumi prints of a failed `read` or `delete` is `${error}: ${error.stack}` in the log, and the message besides, as the
- * resource's error. An error of this package says all in its message: the log is left a line that leads there. Anything else is a
- * fault, and keeps its stack. `name`: of the resource.
+ * Keeps Pulumi from printing an error twice. For a failed `read` or `delete`, it logs `${error}: ${error.stack}` and also reports the
+ * message as the resource's error. An MkeError's message is complete, so the logged copy is reduced to a pointer. Any other error is a
+ * bug and keeps its stack. `name`: the resource's name.
  */
 export async function toldOnce<T>(name: string, operation: () => Promise<T>): Promise<T> {
     try {

@@ -1,8 +1,8 @@
 let latest: Promise<unknown> = Promise.resolve();
 
 /**
- * What many wait for: each of them goes on in a turn of the event loop of its own, so that connections, timers and Pulumi's engine are
- * served in between.
+ * Awaits a promise that has many waiters. Each resumes in its own iteration of the event loop, so that sockets, timers and the
+ * engine's requests are served in between.
  */
 export async function inTurn<T>(shared: Promise<T>): Promise<T> {
     try {

@@ -10,36 +10,36 @@ export const FINDING_HELPER = "finding a helper controller";
 /** Milliseconds. Member lists of one cluster differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];
 
-/** What a controller says its cluster is: one restored alone keeps CA and UID, and has an etcd cluster of its own. */
-interface Testimony {
+/** The cluster as one controller reports it. A separately restored controller keeps the CA and UID, but has its own etcd cluster. */
+interface ClusterIdentity {
     readonly connection: ClusterConnection;
-    /** Names of etcd's members, as this one's own etcd lists them. */
+    /** The member names that this controller's etcd lists. */
     readonly members: readonly string[];
-    /** Where the controller is known to be. */
+    /** The controller's SSH and etcd peer addresses. */
     readonly addresses: readonly string[];
 }
 
 /**
- * The first of the controllers, if all of them are of one cluster (safety.md 1); the others are closed. The target may be among
- * them under an address that nobody knew for its own: where they disagree, `targetAddresses` is asked, and its word does not
- * count. undefined: none is left. Fails with a RefusedError that names each of them.
+ * Requires that all controllers belong to one cluster (safety.md 1). Returns the first connection, if any, and closes the others. The
+ * target may be listed under an unknown address, so on disagreement, controllers at `targetAddresses` are ignored. If the rest still
+ * disagree, throws a RefusedError that names each of them.
  */
-export async function agreed(
+export async function requireSameCluster(
     connections: readonly ClusterConnection[],
     targetAddresses: () => Promise<readonly string[]>,
 ): Promise<ClusterConnection | undefined> {
-    if (await isOne(connections)) return keepFirst(connections, connections);
-    const said = await Promise.all(connections.map(testify));
+    if (await isSameCluster(connections)) return keepFirst(connections, connections);
+    const identities = await Promise.all(connections.map(readIdentity));
     const own = await targetAddresses().catch(() => []);
-    const others = said.filter(({ addresses }) => !shareAddress(addresses, own));
+    const others = identities.filter(({ addresses }) => !shareAddress(addresses, own));
     const left = others.map(({ connection }) => connection);
-    if (await isOne(left)) return keepFirst(left, connections);
+    if (await isSameCluster(left)) return keepFirst(left, connections);
     closeAll(connections);
     throw disagreement(others);
 }
 
 /** etcd derives its cluster ID from the first peer URL, so two restores at one address differ only in their member lists. */
-async function isOne(connections: readonly ClusterConnection[]): Promise<boolean> {
+async function isSameCluster(connections: readonly ClusterConnection[]): Promise<boolean> {
     if (connections.length <= 1) return true;
     if (new Set(connections.map(identityOf)).size > 1) return false;
     for (const pause of REREAD_PAUSES) {
@@ -77,7 +77,7 @@ function closeAll(connections: readonly ClusterConnection[]): void {
     for (const connection of connections) connection.close();
 }
 
-async function testify(connection: ClusterConnection): Promise<Testimony> {
+async function readIdentity(connection: ClusterConnection): Promise<ClusterIdentity> {
     const { helper, helperFacts, etcd } = connection;
     const members = await etcd.members().then(
         (answer) => answer.members,
@@ -92,15 +92,17 @@ function identityOf({ helperFacts: { clusterId, caFingerprint, etcdClusterId } }
     return `${clusterId} ${caFingerprint} ${etcdClusterId}`;
 }
 
-function disagreement(said: readonly Testimony[]): RefusedError {
-    const names = said.map(({ connection: { helperFacts: facts } }) => `${facts.clusterId} ${facts.caFingerprint}`);
+function disagreement(identities: readonly ClusterIdentity[]): RefusedError {
+    const names = identities.map(
+        ({ connection: { helperFacts: facts } }) => `${facts.clusterId} ${facts.caFingerprint}`,
+    );
     const sameName = new Set(names).size === 1;
     return new RefusedError({
         stage: FINDING_HELPER,
         what: sameName
             ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",
-        output: said.map(describe).join("\n"),
+        output: identities.map(describe).join("\n"),
         advice: sameName
             ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
               "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
@@ -110,7 +112,7 @@ function disagreement(said: readonly Testimony[]): RefusedError {
     });
 }
 
-function describe({ connection, members }: Testimony): string {
+function describe({ connection, members }: ClusterIdentity): string {
     const { address, clusterId, caFingerprint, etcdClusterId } = connection.helperFacts;
     const list = members.length === 0 ? "that no longer responds" : `of ${members.join(", ")}`;
     return `${address} has cluster ${clusterId}, CA ${caFingerprint}, etcd ${memberIdToHex(etcdClusterId)} ${list}`;

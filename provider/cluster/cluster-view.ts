@@ -15,38 +15,37 @@ import { defined } from "../basics/defined";
 import { upgradeRecordIn } from "../model/upgrade";
 
 /**
- * Milliseconds for one answer of a member's API server. A hung etcd answers 500 after 2 s (observed.md 6); a host without CPU to
- * spare takes several seconds for a healthy answer, which must not look like a lost quorum.
+ * Milliseconds to wait for a member's API server. With a hung etcd it returns 500 after 2 s (observed.md 6). A healthy but overloaded
+ * host can take several seconds, which must not be mistaken for lost quorum.
  */
 const HEALTH_LIMIT = 10_000;
-/** Namespace of the Leases of kubelets, each named as its Node, and of k0s's controllers. */
+/** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
 export const NODE_LEASES = "kube-node-lease";
 
 export interface ViewOptions {
-    /** Our lock as last written: during an operation, a healthy member's API server must show it (safety.md 9). */
+    /** The operation's lock, as last written. A member counts as healthy only if its API server returns this Lease (safety.md 9). */
     readonly lease?: LeaseObject;
 }
 
-/** A member as its own API server speaks for it. `silent`: nobody answers there. */
-type Witness =
+/** The result of probing a member's own API server. `silent`: no response. */
+type MemberProbe =
     "silent" | "not ready" | { readonly clusterId: string | undefined; readonly leases: readonly LeaseObject[] };
 
-/** What one round of questions found, whoever asked. */
-interface Seen extends Omit<ClusterFacts, "helper" | "members"> {
+/** The result of one round of reads, shared by all of its callers. */
+interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
     readonly members: EtcdMembers;
-    readonly witnesses: ReadonlyMap<bigint, Witness>;
+    readonly witnesses: ReadonlyMap<bigint, MemberProbe>;
 }
 
-/** Of each way into a cluster, known by its client: all that look through it at the same time look once. */
-const looking = new WeakMap<Kube, Rounds<LeaseObject | undefined, Seen>>();
+/** Concurrent reads through the same client are batched. */
+const batchedReads = new WeakMap<Kube, Rounds<LeaseObject | undefined, Snapshot>>();
 
-/** The last look of a wait begins when the wait is over: it has that long all the same. Milliseconds. */
-const LOOK_AT_LEAST = 1000;
+/** Minimum milliseconds for a read, because the last poll of a wait starts when its deadline has already passed. */
+const MIN_READ_TIME = 1000;
 
 /**
- * Looks at everything at once, without any cache: what it answers was asked for after the call, but one look serves all that
- * wait for it. Fails when the helper's own etcd or API cannot answer, or not before the deadline; a member that cannot be asked
- * is `unhealthy`.
+ * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls. Throws if the
+ * helper's etcd or API server fails or misses the deadline. Any other member that does not respond is reported as `unhealthy`.
  */
 export async function readCluster(
     connection: ClusterConnection,
@@ -56,13 +55,13 @@ export async function readCluster(
     const { helper, helperFacts, kube } = connection;
     const late = (): TimeoutError =>
         new TimeoutError({ stage: "inspecting the cluster", host: helper.address, what: "no response in time" });
-    const rounds = looking.get(kube) ?? new Rounds((leases) => see(connection, leases));
-    looking.set(kube, rounds);
-    const end = Deadline.after(Math.max(deadline.remaining, LOOK_AT_LEAST));
+    const rounds = batchedReads.get(kube) ?? new Rounds((leases) => readSnapshot(connection, leases));
+    batchedReads.set(kube, rounds);
+    const end = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
     try {
         const { members, witnesses, ...seen } = await before(end, rounds.ask(lease), late);
         const healthOf = (id: bigint): MemberHealth =>
-            isProven(witnesses.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
+            isHealthy(witnesses.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
         const listed = membersWith(helperFacts, members);
         return { helper: helperFacts, members: listed.map((member) => toMember(member, healthOf(member.id))), ...seen };
     } catch (error) {
@@ -71,19 +70,22 @@ export async function readCluster(
     }
 }
 
-async function see(connection: ClusterConnection, leases: readonly (LeaseObject | undefined)[]): Promise<Seen> {
+async function readSnapshot(
+    connection: ClusterConnection,
+    leases: readonly (LeaseObject | undefined)[],
+): Promise<Snapshot> {
     const { kube, etcd } = connection;
     const wanted = leases.filter((lease) => lease !== undefined);
     const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
-    // One after the other over one connection: to make another one takes as long.
+    // These requests share one connection in sequence, because opening another would take just as long.
     const others = controlNodes.then(async () => ({ etcdMembers: await kube.etcdMembers(), mke: await kube.hasMke() }));
     const kubelets = readNodes(kube);
     const beats = async (): Promise<Heartbeats> => ({ ...(await kubelets), ...(await others) });
     const witnesses = Promise.all([status, members, controlNodes]).then(async ([{ memberId }, list, objects]) => {
         const asked = list.members.map(async ({ id, name, peerUrls }) => {
-            if (id === memberId) return [id, await askOne(kube, wanted)] as const;
+            if (id === memberId) return [id, await probeApiServer(kube, wanted)] as const;
             const peerHosts = peerUrls.map(hostOf);
-            const ask = (): Promise<Witness> => askMember(connection, apiAddresses(peerHosts, objects), wanted);
+            const ask = (): Promise<MemberProbe> => probeMember(connection, apiAddresses(peerHosts, objects), wanted);
             return [id, await askUnlessDead(kube, { id, name, peerHosts }, ask, beats)] as const;
         });
         return new Map(await Promise.all(asked));
@@ -110,7 +112,7 @@ async function see(connection: ClusterConnection, leases: readonly (LeaseObject 
     };
 }
 
-/** With the moment of these answers: those for the members may take seconds longer. */
+/** Records the time of these responses, because probing the members may take seconds longer. */
 async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "now">> {
     const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASES)]);
     const renewed = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
@@ -122,7 +124,7 @@ function toMember({ id, name, peerUrls, learner }: EtcdMemberSeen, health: Membe
     return { id, name, peerHosts: peerUrls.map(hostOf), learner, health };
 }
 
-/** Host part of a URL, without brackets and zone of an IPv6 address: Go's URLs may have one, JavaScript's may not. */
+/** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */
 export function hostOf(url: string): string {
     const plain = url.replace(/%[^\]]*(?=\])/, "");
     if (URL.canParse(plain)) return new URL(plain).hostname.replace(/^\[|\]$/g, "");
@@ -130,8 +132,8 @@ export function hostOf(url: string): string {
 }
 
 /**
- * Where a member's API server may listen: at its peer address, else at the other addresses of the ControlNode that has the
- * same one. Never by name: a name may have moved to another machine (safety.md 5).
+ * Candidate addresses of a member's API server: its peer addresses, then the other addresses of the ControlNode that shares one. The
+ * ControlNode is never matched by name, because a name may have moved to another machine (safety.md 5).
  */
 export function apiAddresses(peerHosts: readonly string[], controlNodes: readonly ControlNodeObject[]): string[] {
     const own = controlNodes.filter(({ addresses }) => shareAddress(addresses, peerHosts));
@@ -141,32 +143,32 @@ export function apiAddresses(peerHosts: readonly string[], controlNodes: readonl
     return [...new Set([...peerHosts, ...others])];
 }
 
-/** The first address where a server answers decides; where none does, the member is not healthy. */
-async function askMember(
+/** Uses the first address that responds. If none does, the member is unhealthy. */
+async function probeMember(
     connection: ClusterConnection,
     addresses: readonly string[],
     leases: readonly LeaseObject[],
-): Promise<Witness> {
+): Promise<MemberProbe> {
     const answers = await Promise.all(
-        addresses.map((address) => askOne(connection.kubeAt(address, HEALTH_LIMIT), leases)),
+        addresses.map((address) => probeApiServer(connection.kubeAt(address, HEALTH_LIMIT), leases)),
     );
     return answers.find((one) => one !== "silent") ?? "silent";
 }
 
 /**
- * One question after the other, over one connection: each further one costs a channel and a handshake, for every member. A hung
- * etcd answers only the first, with a failure.
+ * Sends the requests in sequence, because each extra connection costs an SSH channel and a TLS handshake per member. With a hung etcd,
+ * only the first request gets a response, which is a failure.
  */
-async function askOne(kube: Kube, leases: readonly LeaseObject[]): Promise<Witness> {
+async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promise<MemberProbe> {
     const ready = await kube.isReady("/readyz/etcd").catch(() => undefined);
     if (ready === undefined) return "silent";
     if (!ready) return "not ready";
     const clusterId = await kube.clusterId().catch(() => undefined);
-    return { clusterId, leases: await shownLeases(kube, leases).catch(() => []) };
+    return { clusterId, leases: await readLeases(kube, leases).catch(() => []) };
 }
 
-/** Those of them that the API server shows. */
-async function shownLeases(kube: Kube, leases: readonly LeaseObject[]): Promise<readonly LeaseObject[]> {
+/** Reads the given Leases from this API server. */
+async function readLeases(kube: Kube, leases: readonly LeaseObject[]): Promise<readonly LeaseObject[]> {
     const [first] = leases;
     if (first === undefined) return [];
     if (leases.length > 1) return kube.leases(first.namespace, selectorFor(leases));
@@ -174,7 +176,7 @@ async function shownLeases(kube: Kube, leases: readonly LeaseObject[]): Promise<
     return shown === undefined ? [] : [shown];
 }
 
-/** The labels that all of them have. */
+/** A selector for the labels that all of the Leases share. */
 function selectorFor([first, ...others]: readonly LeaseObject[]): string {
     return Object.entries(first?.labels ?? {})
         .filter(([key, value]) => others.every(({ labels }) => labels[key] === value))
@@ -182,14 +184,14 @@ function selectorFor([first, ...others]: readonly LeaseObject[]): string {
         .join(",");
 }
 
-/** Through that member's own API server (safety.md 9). */
-function isProven(witness: Witness | undefined, clusterId: string, lease: LeaseObject | undefined): boolean {
-    if (typeof witness !== "object" || witness.clusterId !== clusterId) return false;
-    return lease === undefined || witness.leases.some((shown) => shows(shown, lease));
+/** A member is healthy if its own API server returns this cluster's ID and the operation's Lease (safety.md 9). */
+function isHealthy(probe: MemberProbe | undefined, clusterId: string, lease: LeaseObject | undefined): boolean {
+    if (typeof probe !== "object" || probe.clusterId !== clusterId) return false;
+    return lease === undefined || probe.leases.some((shown) => isSameOrRenewed(shown, lease));
 }
 
-/** It may have been renewed since: revisions of one etcd only grow, and another cluster has not our holder at all. */
-function shows(shown: LeaseObject, written: LeaseObject): boolean {
+/** Accepts a Lease that was renewed since. Revisions only increase within one etcd cluster, and no other cluster has this holder. */
+function isSameOrRenewed(shown: LeaseObject, written: LeaseObject): boolean {
     return (
         shown.uid === written.uid &&
         shown.holder === written.holder &&

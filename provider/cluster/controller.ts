@@ -24,10 +24,10 @@ import { caFingerprint } from "../adapters/host/probe";
 import { requireOwnEtcd } from "./storage";
 
 const CONFIG_FLAG = /^(--config|-c)(=|$)/;
-/** Milliseconds that etcd has to explain a failure of the API server. */
+/** Milliseconds to wait for etcd's error after the API server has failed, because it is the more specific one. */
 const ETCD_EXPLAINS_WITHIN = 1000;
 
-/** A cluster, seen through one of its controllers. */
+/** A connection to a cluster through one of its controllers, called the helper. */
 export interface ClusterConnection {
     readonly helper: Host;
     readonly helperFacts: HelperFacts;
@@ -35,25 +35,25 @@ export interface ClusterConnection {
     readonly kube: Kube;
     /** The helper's own etcd. */
     readonly etcd: Etcd;
-    /**
-     * The helper's k0s.yaml as its administrator wrote it, with addresses and ports that are in force filled in; the
-     * configuration in force where there is no such file to be read. Parsed.
-     */
+    /** The helper's parsed k0s.yaml, with the effective addresses and ports filled in. Without that file, its effective configuration. */
     readonly config: unknown;
-    /** Path of the k0s.yaml that the helper was started with, where that file is gone: `config` is then what is in force. */
+    /** The path of the helper's k0s.yaml, if that file has since been deleted. `config` is then the effective configuration. */
     readonly lostConfig?: string;
-    /** Port of the API servers of this cluster, as the helper's listens. */
+    /** The port of the helper's API server, which is assumed for all controllers. */
     readonly apiPort: number;
-    /** The API server at another address, asked from the helper with its certificate. It is kept, and ends with the way itself. */
+    /**
+     * A client for another API server, tunnelled through the helper and using its certificate. It is cached, and closed with the
+     * helper's clients.
+     */
     kubeAt(address: string, timeout: number): Kube;
     /**
-     * Another controller's etcd, through that one's own SSH connection, with the helper's certificate: in one cluster all have the
-     * same CA. `timeout`: milliseconds for one call. Close it after use.
+     * A client for another controller's etcd, through that controller's SSH connection. It uses the helper's certificate, because all
+     * members share a CA. `timeout`: milliseconds per call. The caller must close it.
      */
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
-    /** Something failed through it: whoever only looks does not take it for good any longer without asking. */
+    /** Call after a failure. Discards the cached inspection of the helper, so that read-only callers check it again. */
     doubt(): void;
-    /** Others may work through the same controller: its clients end soon after the last of them. */
+    /** Releases the helper's shared clients, which close soon after their last user has released them. */
     close(): void;
 }
 
@@ -62,7 +62,7 @@ export interface ControllerClients {
     kube(via: HostView, credentials: KubeCredentials, options: KubeOptions): Kube;
     etcdCredentials(host: HostView, dataDir: string, deadline: Deadline): Promise<EtcdCredentials>;
     etcd(host: HostView, credentials: EtcdCredentials, options: EtcdOptions): Promise<Etcd>;
-    /** Loads the code that they need, which takes a tenth of a second. */
+    /** Preloads the client libraries, which takes about 0.1 s. */
     load?(): Promise<unknown>;
 }
 
@@ -73,25 +73,25 @@ const realClients: ControllerClients = {
     load: () => Promise.all([loadEtcd(), loadKube()]),
 };
 
-/** Why a host cannot be the helper, in words. */
+/** The host cannot be the helper. The message gives the reason. */
 export class Unusable extends Error {}
 
-/** It serves, and not the cluster that is asked for. */
+/** The controller serves a different cluster than the requested one. */
 export class OtherCluster extends Unusable {}
 
-/** It serves the pinned cluster ID with another CA than the pinned one. */
+/** The controller has the pinned cluster ID, but not the pinned CA. */
 export class OtherCa extends OtherCluster {}
 
-/** There is no cluster on it, or it is the target: not a sign that a cluster is out of reach. */
+/** The host has no cluster, or is the operation's target. This does not indicate an unreachable cluster. */
 export class NoCluster extends Unusable {}
 
-/** Its join ended before etcd had any data there: whatever its cluster is, it is no part of it yet. */
+/** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
 export class NeverJoined extends Unusable {}
 
-/** Its k0s has data of a cluster, and does not answer. */
+/** The host has cluster data, but k0s does not respond. */
 export class Silent extends Unusable {}
 
-/** Its etcd responds, and has no leader. */
+/** The controller's etcd responds, but has no leader. */
 export class NoLeader extends Unusable {
     /** `peerUrls`: one for each voter that this member knows. */
     constructor(readonly peerUrls: readonly string[]) {
@@ -99,7 +99,7 @@ export class NoLeader extends Unusable {
     }
 }
 
-/** A host without a controller's service, such as one that is to become a controller. */
+/** The host has no controller service, for example because it has yet to join. */
 export class NotInstalled extends NoCluster {}
 
 export interface RuntimeConfig {
@@ -109,7 +109,7 @@ export interface RuntimeConfig {
     };
 }
 
-/** The clients of a controller's servers, made once for all that work through it. */
+/** A controller's API and etcd clients, shared by all operations that use it as their helper. */
 export interface OpenController {
     readonly helper: Host;
     readonly kube: Kube;
@@ -118,19 +118,19 @@ export interface OpenController {
     readonly caFingerprint: string;
     kubeAt(address: string, timeout: number): Kube;
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
-    /** k0s has not been started anew since, so that its credentials and ports are those that were read. */
+    /** True if k0s has not restarted since the clients were created, so that their credentials and ports are still valid. */
     fits(facts: HostFacts): boolean;
     close(): void;
     readonly runtime: RuntimeConfig | undefined;
 }
 
-/** What a controller's files say of its servers, and the keys to them. */
+/** The configuration and credentials that are read from a controller's files. */
 export interface Material {
     readonly dataDir: string;
     readonly credentials: AdminConf;
     readonly runtime: RuntimeConfig | undefined;
     readonly forEtcd: Promise<EtcdCredentials>;
-    /** Its k0s.yaml, if it was started with the usual one. */
+    /** The k0s.yaml at the default path. It applies only if k0s was started with that file. */
     readonly usualConfig: Promise<unknown>;
 }
 
@@ -142,7 +142,7 @@ async function readMaterial(
 ): Promise<Material> {
     const forEtcd = clients.etcdCredentials(host, dataDir, deadline);
     const usualConfig = readYaml(host, CONFIG_PATH, deadline);
-    // Where k0s does not run etcd itself, that is the error; and its configuration may be another one.
+    // These may never be awaited: unsupported storage is reported instead, and k0s may use a different configuration file.
     for (const one of [forEtcd, usualConfig]) one.catch(() => undefined);
     const [credentials, runtime] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
@@ -152,8 +152,8 @@ async function readMaterial(
 }
 
 /**
- * The same while the host is looked at, which saves a round trip, and the time that its clients take to load. undefined: not all of it
- * is there, which may mean nothing yet.
+ * Reads the controller's files and loads the client libraries while the host is being probed, which saves a round trip. Returns
+ * undefined on any failure, because the host may not be a controller.
  */
 export async function readAhead(
     host: HostView,
@@ -172,8 +172,8 @@ export async function readAhead(
 }
 
 /**
- * Reads a probed controller's credentials, where `early` does not have them, and makes the clients; nothing is asked of its servers
- * yet. Fails with `Unusable` where it is no controller that runs.
+ * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `early` has them. Throws
+ * `Unusable` if the host is not a running controller.
  */
 export async function openController(
     host: HostView,
@@ -197,7 +197,7 @@ export async function openController(
     const etcd = await clients.etcd(host, etcdCredentials, {});
     const kube = open(own.host);
     return {
-        // Its own mark may change meanwhile, by an operation on it.
+        // Pin only the machine ID, because an operation on the helper may change its marker meanwhile.
         helper: host.onMachine({ machineId: facts.machineId }),
         ...{ kube, etcd, runtime, apiPort: own.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {
@@ -219,12 +219,12 @@ export async function openController(
     };
 }
 
-/** What a controller says of itself and its cluster, as it was asked just now. */
+/** A controller's current report of itself and its cluster. */
 export type Described = Pick<ClusterConnection, "helperFacts" | "config" | "lostConfig">;
 
 /**
- * Fails with `Unusable` when it is no voter of a cluster with a leader, with the errors of its servers when they cannot be asked.
- * `early`: what was read of it in the same look.
+ * Throws `Unusable` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on. `early`:
+ * the result of `readAhead` in the same inspection.
  */
 export async function describeController(
     opened: OpenController,
@@ -249,10 +249,10 @@ export async function describeController(
     return { helperFacts, ...written };
 }
 
-/** Which cluster it is of, and which of its members. */
+/** Identifies a controller's cluster and its etcd member. */
 export type Identity = Pick<HelperFacts, "clusterId" | "memberId" | "etcdClusterId">;
 
-/** Program and arguments of its service. */
+/** The binary and arguments of the controller's service. */
 function serviceOf({ units: { controller }, binary }: HostFacts): Pick<HelperFacts, "k0sPath" | "args"> {
     const [program = binary?.path ?? "k0s", ...args] = controller?.args ?? [];
     return { k0sPath: program, args };
@@ -274,7 +274,7 @@ function controllerStatus({
 }
 
 export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "etcd">): Promise<Identity> {
-    // linearizable, so it also proves a quorum; a learner could not answer it, and is told from its status
+    // This read is linearizable, so it also proves quorum. A learner cannot serve it, and is recognised by its status instead.
     const listed = etcd.members();
     listed.catch(() => undefined);
     const voter = statusOfVoter(etcd);
@@ -296,7 +296,7 @@ async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
     throw new NoLeader(members.flatMap(({ learner, peerUrls }) => (learner ? [] : peerUrls.slice(0, 1))));
 }
 
-/** A missing file is as good as an empty one only where nobody named it: k0s then takes its defaults (k0s 1.36.3, cfgvars.go). */
+/** A missing file counts as empty only if no flag names it, because k0s then uses its defaults (k0s 1.36.3, cfgvars.go). */
 async function readConfig(
     runtime: RuntimeConfig | undefined,
     args: readonly string[],
@@ -311,7 +311,7 @@ async function readConfig(
     return { config: handOnConfig(written ?? {}, inForce) };
 }
 
-/** undefined: no such file. The parser's own message would quote the file. */
+/** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */
 export async function readYaml(host: HostView, path: string, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(path, deadline);
     if (content === undefined) return undefined;

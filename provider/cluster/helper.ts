@@ -4,7 +4,7 @@ import { shareAddress } from "../model/addresses";
 import type { ControllerAddress } from "../model/inputs";
 import type { Log } from "../basics/log";
 import type { Member } from "../model/cluster";
-import { agreed, pinMismatch, type Pins } from "./agreement";
+import { requireSameCluster, pinMismatch, type Pins } from "./agreement";
 import {
     type ClusterConnection,
     type ControllerClients,
@@ -27,11 +27,11 @@ import type { SilentHosts } from "../model/silent-hosts";
 
 export type { ClusterConnection } from "./controller";
 
-/** One candidate that does not answer must not use up the time of the others. */
+/** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_LIMIT = 20_000;
-/** Once one can be used, the others have this long to contradict it: one that is up answers within a second or two. */
+/** Milliseconds that the other candidates get to contradict the first usable one. A running controller responds within two seconds. */
 const OTHERS_LIMIT = 8_000;
-/** The same for a host that this run has already waited for in vain. */
+/** Replaces `OTHERS_LIMIT` for a host that has already timed out in this run. */
 const SILENT_LIMIT = 250;
 const IS_TARGET = "it is the target of this operation";
 const IS_TARGET_TOO = `${IS_TARGET}, under another address`;
@@ -41,30 +41,30 @@ const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 export interface HelperRequest {
     /** In the order they are tried. */
     readonly candidates: readonly ControllerAddress[];
-    /** `host` of the node that is worked on; it never helps itself. undefined: no such node. */
+    /** The `host` of the node that the operation changes, if any. It is skipped as a candidate. */
     readonly target: string | undefined;
-    /** Hosts among the candidates that were found to be the target, under other addresses. */
+    /** Candidates that turned out to be the target under another address. */
     readonly itself?: readonly string[];
     readonly pins: Pins;
     /**
-     * Only to look: with a pinned cluster id, the word of the first one that can be used is enough. Before a change, and at
-     * the first contact, all that answer must agree (safety.md 1).
+     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and on first contact, all
+     * responding controllers must agree (safety.md 1).
      */
     readonly onlyToRead?: boolean;
-    /** Addresses of the target's machine, asked where controllers disagree: the target's own word does not count. */
+    /** Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be ignored. */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
     readonly silent?: SilentHosts;
     readonly log: Log;
-    /** Where the probe looks; what k0s itself says wins. */
+    /** Default paths for the probe. Paths that k0s reports take precedence. */
     readonly dataDir?: string;
     readonly k0sPath?: string;
     /**
-     * The target itself, as its own helper: only where it is the one member of its cluster, and every other candidate is blank, never
-     * joined, or is noted in the cluster as taken out of it. Any other one that does not answer may have the real cluster behind it.
+     * Allows the target to be its own helper, if it is etcd's only member and every other candidate is blank, never joined or recorded
+     * as removed. Any other unresponsive candidate might hold the real cluster.
      */
     readonly alone?: ControllerAddress;
-    /** Asked when no candidate can be used: controllers that the cluster itself names. `onProbed` receives the target's facts. */
+    /** Discovers more controllers from the cluster if no candidate is usable. `onProbed` receives the target's facts. */
     readonly lastResort?: (
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
@@ -72,14 +72,13 @@ export interface HelperRequest {
     readonly clients?: ControllerClients;
     /** Milliseconds for one candidate; default 20 s. */
     readonly candidateLimit?: number;
-    /** Milliseconds for the others once one can be used; for tests. */
+    /** Overrides `OTHERS_LIMIT` in tests. */
     readonly othersLimit?: number;
 }
 
 /**
- * Connects to the first usable controller: never the target, and only one that fits the pins. The others are skipped with
- * a line each. Fails with a RefusedError when controllers disagree on the cluster or none can help, with a retryable
- * ConnectionError when one of those that could not be asked may come back.
+ * Connects to the first usable controller that matches the pins and is not the target, and logs each skipped candidate. Throws a
+ * RefusedError if the controllers disagree or none is usable, or a retryable ConnectionError if an unreachable one may recover.
  */
 export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
     const search: Search = { skipped: [] };
@@ -90,10 +89,10 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const connection =
         (await among(request.candidates)) ??
         (await among(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
-        (await askAgain(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
+        (await retrySkipped(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
         (await connectAlone(request, search, deadline).catch(newKey.rethrow)) ??
         // The record of a restore only shortens waits, so no change fails because of it.
-        (await askAgain(request, skipped, ({ condition }) => condition === "lost", deadline));
+        (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (newKey.error !== undefined) throw newKey.error;
     const { target, pins, alone } = request;
@@ -114,8 +113,8 @@ interface Search {
     own?: Skipped;
 }
 
-/** The candidates that may have a cluster behind them. */
-function doubtfulIn({ skipped }: Search): Skipped[] {
+/** The skipped candidates that might belong to a cluster. */
+function possibleMembers({ skipped }: Search): Skipped[] {
     return skipped.filter(({ hasNoCluster, neverJoined }) => !hasNoCluster && neverJoined !== true);
 }
 
@@ -135,7 +134,7 @@ async function lastResort(
         return (await request.lastResort?.(deadline, onProbed)) ?? [];
     } catch (error) {
         const isAway = error instanceof ConnectionError && error.retryable;
-        if (!isAway || (doubtfulIn(search).length === 0 && !(error instanceof LostHostError))) throw error;
+        if (!isAway || (possibleMembers(search).length === 0 && !(error instanceof LostHostError))) throw error;
         search.own = { ...skippedFor(target, error), isAway };
         return [];
     }
@@ -145,7 +144,7 @@ async function lastResort(
  * Before a change, asks the matching candidates once more, with all the time that is left: a host that accepts the login and then
  * takes too long is busy, not down. The new results replace the old ones in `skipped`.
  */
-async function askAgain(
+async function retrySkipped(
     request: HelperRequest,
     skipped: Skipped[],
     matches: (one: Skipped) => boolean,
@@ -167,12 +166,12 @@ async function connectAlone(
     search: Search,
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    const away = doubtfulIn(search);
+    const away = possibleMembers(search);
     if (request.alone === undefined || search.own?.isAway === true) return undefined;
     // A controller whose k0s responds contradicts the target.
     if (!away.every(({ isAway, isSilent }) => isAway || isSilent)) return undefined;
     const { host, connection: login } = request.alone;
-    // Whatever was found a moment ago: nobody else has a word in it.
+    // Never use a cached inspection here, because no other controller can confirm it.
     const asked = { controller: { host, connection: login }, onlyToRead: false, deadline, limit: deadline.remaining };
     let facts: HostFacts | undefined;
     const connection = await connectThrough(request, asked, (found) => void (facts = found)).catch((error: unknown) => {
@@ -181,7 +180,7 @@ async function connectAlone(
         const isDown = error instanceof MkeError || error instanceof Unusable;
         const isCertain = isDown && away.length === 0 && !(error instanceof AwayError) && !deadline.expired;
         if (isCertain && !(error instanceof UnsupportedStorageError)) throw new LoneControllerError(host, error);
-        // Those that are away may be what it lacks.
+        // The target may be unusable only because the other controllers are unavailable.
         if (!(error instanceof Unusable)) throw error;
         search.own = skippedFor(host, error, facts);
         return undefined;
@@ -221,20 +220,22 @@ async function findAmong(
     skipped: Skipped[],
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    if (isEnough(request)) {
+    if (needsOnlyOneController(request)) {
         return firstOf(request, candidates, skipped, deadline);
     }
     const inspected = await inspectAll(request, candidates, deadline);
     const connections = inspected.flatMap((one) => ("connection" in one ? [one.connection] : []));
-    const connection = await agreed(connections, () => request.targetAddresses?.(deadline) ?? Promise.resolve([]));
-    // Of those after it, nobody would have asked any for help.
+    const connection = await requireSameCluster(
+        connections,
+        () => request.targetAddresses?.(deadline) ?? Promise.resolve([]),
+    );
+    // Report only the candidates before the chosen one. The later ones were not needed as helpers.
     const passedOver = connection === undefined ? inspected : inspected.slice(0, positionOf(inspected, connection));
-    for (const one of passedOver) skip(request, "connection" in one ? itsTarget(one.connection) : one, skipped);
+    for (const one of passedOver) skip(request, "connection" in one ? skippedAsTarget(one.connection) : one, skipped);
     return connection;
 }
 
-/** One controller's word is enough. */
-function isEnough({ onlyToRead, pins }: HelperRequest): boolean {
+function needsOnlyOneController({ onlyToRead, pins }: HelperRequest): boolean {
     return onlyToRead === true && pins.clusterId !== undefined;
 }
 
@@ -251,7 +252,7 @@ async function firstOf(
     return connection;
 }
 
-/** All at once. One that hangs has as long as any, until another one can be used. */
+/** Inspects all candidates concurrently. Once one is usable, the rest get a shorter deadline. */
 async function inspectAll(
     request: HelperRequest,
     candidates: readonly ControllerAddress[],
@@ -261,26 +262,26 @@ async function inspectAll(
     const all = candidates.map((candidate) => inspect(request, candidate, deadline));
     const usable = all.map(async (one) => ("connection" in (await one) ? one : Promise.reject(new Error("unusable"))));
     await Promise.any(usable).catch(() => undefined);
-    const patience = deadline.within(request.othersLimit ?? OTHERS_LIMIT);
+    const cutoff = deadline.within(request.othersLimit ?? OTHERS_LIMIT);
     const { silent } = request;
     const waits = all.map((one, index) => {
         const host = candidates[index]?.host ?? "";
-        const limit = silent?.has(host) === true ? patience.within(SILENT_LIMIT) : patience;
-        return orLate(one, host, limit, () => silent?.add(host, askedAt));
+        const limit = silent?.has(host) === true ? cutoff.within(SILENT_LIMIT) : cutoff;
+        return skipIfLate(one, host, limit, () => silent?.add(host, askedAt));
     });
     return Promise.all(waits);
 }
 
-/** What comes too late is closed when it comes. */
-async function orLate(
+/** Reports a late candidate as skipped, and closes its connection if that arrives afterwards. */
+async function skipIfLate(
     inspected: Promise<Inspected>,
     host: string,
-    patience: Deadline,
+    cutoff: Deadline,
     onLate: () => void,
 ): Promise<Inspected> {
     const late = new Error("no response in time");
     try {
-        return await before(patience, inspected, () => late);
+        return await before(cutoff, inspected, () => late);
     } catch (error) {
         if (error !== late) throw error;
         onLate();
@@ -293,14 +294,14 @@ function positionOf(inspected: readonly Inspected[], connection: ClusterConnecti
     return inspected.findIndex((one) => "connection" in one && one.connection === connection);
 }
 
-function itsTarget({ helper }: ClusterConnection): Skipped {
+function skippedAsTarget({ helper }: ClusterConnection): Skipped {
     return { host: helper.address, reason: IS_TARGET_TOO, retryable: false, hasNoCluster: true };
 }
 
 function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
-    // Most likely it is to become a controller. Where nobody can help, the error names each of them.
+    // A blank host probably has yet to join. If no helper is found, the error lists every candidate anyway.
     const from = one.isBlank === true || one.condition === "lost" ? "debug" : "normal";
-    // That the target does not help itself needs no line.
+    // Skipping the target is expected, so it is not logged.
     if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, from);
     skipped.push(one);
 }
@@ -311,7 +312,7 @@ async function inspect(request: HelperRequest, candidate: ControllerAddress, dea
     try {
         return { connection: await connectCandidate(request, candidate, deadline, (found) => (facts = found)) };
     } catch (error) {
-        if (isEnough(request) && error instanceof AwayError && error.retryable)
+        if (needsOnlyOneController(request) && error instanceof AwayError && error.retryable)
             request.silent?.add(candidate.host, askedAt);
         return skippedFor(candidate.host, error, facts);
     }
@@ -331,7 +332,7 @@ async function connectCandidate(
         onProbed(facts);
     };
     const limit = request.candidateLimit ?? CANDIDATE_LIMIT;
-    const asked = { controller: candidate, onlyToRead: isEnough(request), deadline, limit };
+    const asked = { controller: candidate, onlyToRead: needsOnlyOneController(request), deadline, limit };
     return connectThrough(request, asked, refuse);
 }
 

@@ -5,49 +5,46 @@ import type { Deadline } from "../basics/deadline";
 
 export interface LentFile {
     readonly size: number;
-    /** undefined: the helper could not tell. */
+    /** Undefined if the helper could not compute it. */
     readonly sha256: string | undefined;
     readonly content: Readable;
 }
 
-interface Lending {
+interface SharedDownload {
     readonly file: Promise<Omit<LentFile, "content"> & { readonly spool: Spool }>;
     borrowers: number;
 }
 
-/** What each helper lends now, by its path. */
-const lent = new WeakMap<Host, Map<string, Lending>>();
+/** The downloads in progress from each helper, by path. */
+const downloadsByHelper = new WeakMap<Host, Map<string, SharedDownload>>();
 
-/**
- * Copies a file of the helper. All who copy it at the same time have it from one reading, so that ten new nodes cost the controller
- * no more than one.
- */
+/** Copies a file from the helper. Concurrent callers share one download, so that ten joins load the controller no more than one does. */
 export async function copyLent(
     helper: Host,
     path: string,
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
     copy: (file: LentFile) => Promise<void>,
 ): Promise<void> {
-    const lendings = lent.get(helper) ?? new Map<string, Lending>();
-    lent.set(helper, lendings);
-    const lending = lendings.get(path) ?? { file: lend(helper, path, stage, deadline), borrowers: 0 };
-    lendings.set(path, lending);
-    lending.borrowers += 1;
+    const downloads = downloadsByHelper.get(helper) ?? new Map<string, SharedDownload>();
+    downloadsByHelper.set(helper, downloads);
+    const download = downloads.get(path) ?? { file: startDownload(helper, path, stage, deadline), borrowers: 0 };
+    downloads.set(path, download);
+    download.borrowers += 1;
     const forget = (): void => {
-        if (lendings.get(path) === lending) lendings.delete(path);
+        if (downloads.get(path) === download) downloads.delete(path);
     };
     try {
-        const { spool, ...known } = await lending.file;
+        const { spool, ...known } = await download.file;
         await copy({ ...known, content: spool.read() });
     } catch (error) {
-        // Whoever comes now reads it anew.
+        // Make later callers start a new download.
         forget();
         throw error;
     } finally {
-        lending.borrowers -= 1;
-        if (lending.borrowers === 0) {
+        download.borrowers -= 1;
+        if (download.borrowers === 0) {
             forget();
-            await lending.file.then(
+            await download.file.then(
                 ({ spool }) => spool.close(),
                 () => undefined,
             );
@@ -55,7 +52,7 @@ export async function copyLent(
     }
 }
 
-async function lend(
+async function startDownload(
     helper: Host,
     path: string,
     stage: string,

@@ -7,9 +7,8 @@ import type { ClusterConnection } from "./controller";
 export type EtcdMemberSeen = EtcdMembers["members"][number];
 
 /**
- * etcd's members, seen through a surviving controller (safety.md 2). Fails with a retryable ConnectionError where that one has
- * left since it was chosen, or serves another etcd by now: a member on its way out still answers for a moment, and its list
- * says of the others what was true without it.
+ * Reads etcd's members through the helper (safety.md 2). Throws a retryable ConnectionError if the helper has since left or now serves
+ * a different etcd cluster: a departing member keeps responding briefly, but its list is no longer authoritative.
  */
 export async function readMembers({
     helperFacts,
@@ -18,7 +17,7 @@ export async function readMembers({
     return membersWith(helperFacts, await etcd.members());
 }
 
-/** The same for a list that was read. */
+/** Applies the check of `readMembers` to a list that has already been read. */
 export function membersWith(
     { address, memberId, etcdClusterId }: HelperFacts,
     { clusterId, members }: EtcdMembers,

@@ -6,8 +6,8 @@ import type { HostFacts } from "../model/host";
 import type { Connection, ControllerAddress } from "../model/inputs";
 
 /**
- * Addresses of the other controllers, as the target's own API server names them, with the target's login. Empty where it
- * cannot be asked. The way in when the program names none that answers: for `lastResort`.
+ * Discovers the other controllers from the target's API server, and pairs them with the target's credentials. Returns an empty list on
+ * failure. Used as `lastResort` if no listed controller responds.
  */
 export async function controllersNamedBy(
     target: HostView,

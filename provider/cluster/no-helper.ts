@@ -17,8 +17,8 @@ const PIN_NEW_CA =
     `any node: ${documentPath("guides/certificates.md")}#replacing-the-ca`;
 
 /**
- * The node itself is the only controller that is left, answers by SSH, and its cluster cannot be asked. `advice` is for where
- * its k0s cannot be started either.
+ * The target is the only remaining controller and is reachable by SSH, but its cluster cannot be queried. The advice covers the case
+ * in which k0s cannot be started either.
  */
 export class LoneControllerError extends RefusedError {
     constructor(host: string, cause: unknown) {
@@ -33,7 +33,7 @@ export class LoneControllerError extends RefusedError {
     }
 }
 
-/** The node itself is the only controller that is named, and serves another cluster than that of the node. */
+/** The target is the only listed controller, and serves a different cluster than the node belongs to. */
 export class OtherClusterError extends RefusedError {
     constructor(host: string, cause: Error) {
         const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
@@ -48,25 +48,25 @@ export class NoClusterError extends RefusedError {}
 /** No listed host is a controller, but the program or the state names a cluster. */
 export class ClusterNotFoundError extends RefusedError {}
 
-/** A controller that cannot help, and why. */
+/** A candidate that cannot be the helper, with the reason. */
 export interface Skipped extends ControllerState {
     readonly reason: string;
-    /** It may be there later without anybody changing the program. */
+    /** The candidate may become usable without a change to the program. */
     readonly retryable: boolean;
     readonly hasNoCluster: boolean;
     /** No controller is installed on it. */
     readonly isBlank?: boolean;
-    /** It was to join, and has no data of any cluster. */
+    /** Its join stopped before it had any cluster data. */
     readonly neverJoined?: boolean;
-    /** Nobody answers there by SSH. */
+    /** SSH is unreachable. */
     readonly isAway?: boolean;
-    /** The machine answers, and its k0s, which has data, does not, or runs no etcd. */
+    /** SSH works and the host has cluster data, but k0s does not respond or runs no etcd. */
     readonly isSilent?: boolean;
-    /** It answered by SSH, and then not in time. */
+    /** The SSH login succeeded, but the inspection timed out. */
     readonly isSlow?: boolean;
     /** It has the pinned cluster ID, and another CA. */
     readonly hasOtherCa?: boolean;
-    /** It has a cluster, of a kind that no other controller changes. */
+    /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly unsupported?: UnsupportedStorageError;
 }
 
@@ -97,37 +97,37 @@ function conditionAfter(error: unknown): Condition | undefined {
     return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
 }
 
-/** For whom a controller was looked for. */
-interface Asking {
+/** The operation that needed a helper. */
+interface SearchContext {
     readonly target: string | undefined;
     /** The target may be all that is left of its cluster. */
     readonly mayBeLast: boolean;
-    /** It was part of a cluster before, or the program says of which one it is. */
+    /** The state or the program identifies the node's cluster. */
     readonly isKnown: boolean;
     /** The state of the target, if it is a controller and was tried. */
     readonly own?: Skipped | undefined;
 }
 
-/** What a person is told where none of the controllers can help. */
-export function noHelper({ target, mayBeLast, isKnown, own }: Asking, candidates: readonly Skipped[]): MkeError {
+/** Builds the error for a search that found no usable controller. */
+export function noHelper({ target, mayBeLast, isKnown, own }: SearchContext, candidates: readonly Skipped[]): MkeError {
     const others = candidates.filter(({ host }) => host !== target);
     const hasOthers = others.some(({ hasNoCluster }) => !hasNoCluster);
     const skipped = own !== undefined && (hasOthers || own.condition === "lost") ? [own, ...others] : candidates;
     const [unsupported] = skipped.flatMap((one) => one.unsupported ?? []);
     if (unsupported !== undefined) return unsupported;
-    const isNobody = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
-    const isNew = isNobody && !isKnown;
+    const hasNoController = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
+    const isNew = hasNoController && !isKnown;
     const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
     const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
-    const outage = isNobody || adviceOnDates(output) !== undefined ? undefined : describeOutage(states);
+    const outage = hasNoController || adviceOnDates(output) !== undefined ? undefined : describeOutage(states);
     const details = {
         stage: FINDING_HELPER,
         host: isNew ? target : undefined,
-        what: whyNobody(skipped.length, isNew),
+        what: describeFailure(skipped.length, isNew),
         output,
         advice: isNew
             ? firstControllerAdvice()
-            : isNobody
+            : hasNoController
               ? REPLACED
               : (adviceOnDates(output) ??
                 otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
@@ -136,20 +136,20 @@ export function noHelper({ target, mayBeLast, isKnown, own }: Asking, candidates
     };
     if (isNew) return new NoClusterError(details);
     if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
-    return isNobody ? new ClusterNotFoundError(details) : new RefusedError(details);
+    return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
 }
 
-function whyNobody(named: number, isNew: boolean): string {
+function describeFailure(named: number, isNew: boolean): string {
     if (named === 0) return "no controller is listed";
     return isNew ? `${NONE_USABLE}: there is no cluster behind cluster.controllers` : NONE_USABLE;
 }
 
-/** All that the state names were controllers once. A resource that the program no longer has is removed with what the state says. */
+/** The hosts in the state used to be controllers. A resource that has left the program is deleted with that outdated list. */
 const REPLACED =
     "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
     "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
 
-/** What all beginners meet who describe a cluster of blank machines. */
+/** For the common first mistake of declaring a cluster that consists only of blank machines. */
 function firstControllerAdvice(): string {
     return (
         "If there is a cluster, name a running controller of it. To replace every host of an MkeControlPlane, list the old and the new " +

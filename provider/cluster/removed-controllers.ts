@@ -2,34 +2,34 @@ import { normalAddress, shareAddress, sharedAddresses } from "../model/addresses
 import { defined } from "../basics/defined";
 import { type Member, memberIdToHex } from "../model/cluster";
 
-/** On the `kube-system` namespace, which the cluster is known by and which ends with it: an array of these, as JSON. */
+/** A JSON array of `RemovedController` on the `kube-system` namespace, which identifies the cluster and shares its lifetime. */
 export const REMOVED_ANNOTATION = "pulumi-mke/removed-controllers";
-/** More controllers than a program lists. */
-const KEPT = 16;
+/** The number of records to keep, which exceeds the controllers that a program lists. */
+const MAX_RECORDS = 16;
 
-/** A controller whose removal of ours came to its end (safety.md 24). */
+/** A controller that pulumi-mke has completely removed (safety.md 24). */
 export interface RemovedController {
-    /** All that it was known by: a program's `host` and its own, without those that the survivor's machine has as well. */
+    /** Its `host` input and its machine's addresses, except those that the surviving controller also has. */
     readonly addresses: readonly string[];
-    /** Hexadecimal, like the id of the etcd cluster that it was a member of: a restored one is another. */
+    /** Both IDs are hexadecimal. The cluster ID distinguishes a restored etcd cluster from the original. */
     readonly memberId: string;
     readonly etcdClusterId: string;
-    /** undefined where its machine did not answer, or has none; and in what earlier versions noted. */
+    /** Absent if the machine was unreachable or has no ID, and in records of earlier releases. */
     readonly machineId?: string;
 }
 
-/** A controller that is to join, at an address that others may have been noted for. */
+/** A joining controller, which may reuse the address of a removed one. */
 export interface JoiningController {
-    /** What programs and etcd call it by. */
+    /** The addresses by which the program and etcd refer to it. */
     readonly names: readonly string[];
-    /** All addresses of its machine; some may be those of other machines too, such as that of a bridge (docker0). */
+    /** All addresses of its machine. Other machines may share some, such as that of docker0. */
     readonly addresses: readonly string[];
     readonly machineId: string;
 }
 
 type Annotations = Readonly<Record<string, string>>;
 
-/** What cannot be read is no record. */
+/** Malformed records are ignored. */
 export function removedIn(annotations: Annotations): RemovedController[] {
     try {
         const list = JSON.parse(annotations[REMOVED_ANNOTATION] ?? "[]") as unknown;
@@ -47,8 +47,8 @@ function isRecord(entry: unknown): entry is RemovedController {
 }
 
 /**
- * The annotation with one more. What it says of other members stays as it is, whatever addresses they share: a note goes only
- * where it is of the same member, or the new one says all that it says.
+ * Returns the annotation with the record added. An existing record is dropped only if it is for the same member, or if the new record
+ * covers all of its addresses. Partly overlapping records stay unchanged.
  */
 export function withRemoved(annotations: Annotations, removed: RemovedController): string {
     const before = removedIn(annotations);
@@ -56,13 +56,13 @@ export function withRemoved(annotations: Annotations, removed: RemovedController
     const addresses = distinct([removed, ...same].flatMap((one) => one.addresses));
     const machineId = removed.machineId ?? same.find((one) => one.machineId !== undefined)?.machineId;
     const all = { ...removed, addresses, ...defined({ machineId }) };
-    const others = before.filter((one) => !same.includes(one) && !saysAllOf(all, one));
-    return JSON.stringify([...others, all].slice(-KEPT));
+    const others = before.filter((one) => !same.includes(one) && !covers(all, one));
+    return JSON.stringify([...others, all].slice(-MAX_RECORDS));
 }
 
 /**
- * The annotation once a controller joins: `null` takes it away; undefined: nothing to change. A note of its machine, or of one
- * that it is called like, is forgotten as a whole; other ones keep the addresses that are not the joiner's.
+ * Returns the annotation after a join: null to delete it, or undefined if it is unchanged. Records that match the joiner's machine ID
+ * or `names` are dropped. Other records only lose the joiner's addresses.
  */
 export function withJoined(annotations: Annotations, joining: JoiningController): string | null | undefined {
     const before = removedIn(annotations);
@@ -71,7 +71,7 @@ export function withJoined(annotations: Annotations, joining: JoiningController)
     return after.length === 0 ? null : JSON.stringify(after);
 }
 
-/** True where the controller at that address was taken out of this very etcd cluster, which has these members. */
+/** True if the controller at this address was removed from this etcd cluster, and its member is not in `members`. */
 export function wasRemoved(
     list: readonly RemovedController[],
     address: string,
@@ -86,12 +86,12 @@ export function wasRemoved(
     );
 }
 
-/** IDs are unique in an etcd cluster, for all time. */
+/** An etcd cluster never reuses a member ID. */
 function isSameMember(one: RemovedController, other: RemovedController): boolean {
     return one.memberId === other.memberId && one.etcdClusterId === other.etcdClusterId;
 }
 
-function saysAllOf(one: RemovedController, other: RemovedController): boolean {
+function covers(one: RemovedController, other: RemovedController): boolean {
     const { length } = sharedAddresses(other.addresses, one.addresses);
     return one.etcdClusterId === other.etcdClusterId && length === other.addresses.length;
 }

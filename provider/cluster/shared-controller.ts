@@ -17,56 +17,55 @@ import {
     Unusable,
 } from "./controller";
 import type { HostFacts } from "../model/host";
-import { Way } from "./way";
+import { SharedClients } from "./shared-clients";
 
-/** Milliseconds, for who only looks: the age of what a controller said of its cluster; of its host and files, each of which is a command. */
-const IDENTITY_FOR = 2000;
-const FACTS_FOR = 60_000;
+/** Milliseconds for which read-only callers reuse a controller's cluster identity, and its host facts, which cost remote commands. */
+const IDENTITY_MAX_AGE = 2000;
+const FACTS_MAX_AGE = 60_000;
 
-/** The machine itself does not answer by SSH. */
+/** The host is unreachable by SSH. */
 export class AwayError extends ConnectionError {}
 
 export type OpenHost = (address: string, connection: Connection) => HostView;
 
-/** Whose controller, and who asks. */
 export interface ControllerRequest {
     readonly controller: ControllerAddress;
-    /** Where the probe looks; what k0s itself says wins. */
+    /** Default paths for the probe. Paths that k0s reports take precedence. */
     readonly paths: ProbePaths;
-    /** It is enough what somebody else has just found. */
+    /** The caller accepts a recent result from another caller's inspection. */
     readonly onlyToRead: boolean;
-    /** How long its answer is waited for, whenever it is asked. */
+    /** Limits the whole wait, including the time until the inspection starts. */
     readonly deadline: Deadline;
-    /** Milliseconds that it may take to answer, once it is asked. */
+    /** Milliseconds for the inspection itself. */
     readonly limit: number;
 }
 
-/** A controller that answered. */
+/** A controller whose host was probed successfully. */
 export interface FoundController {
     readonly facts: HostFacts;
-    /** To work through it. Throws where nobody can. */
+    /** Throws if the controller cannot be a helper. */
     connect(): ClusterConnection;
 }
 
 interface Usable {
     readonly facts: HostFacts;
-    /** Moments at which the host was asked, and its servers. */
+    /** When the host was probed, and when its API server and etcd were queried. */
     readonly probedAt: number;
     readonly askedAt: number;
-    readonly way: Way;
+    readonly shared: SharedClients;
     readonly described: Described;
 }
 
 type Inspection = Usable | (Pick<Usable, "facts" | "askedAt"> & { readonly error: unknown });
 
-/** One controller with one login, for all of this process that look at it or work through it. */
+/** Shares the inspections and clients of one controller among all operations in this process that use the same credentials. */
 class SharedController {
     private host: HostView | undefined;
-    private way: Way | undefined;
+    private shared: SharedClients | undefined;
     private latest: Inspection | undefined;
     private underWay: { readonly askedAt: number; readonly inspection: Promise<Inspection> } | undefined;
-    private glance: Promise<HostFacts> | undefined;
-    private readonly rounds = new Rounds((asking: readonly ControllerRequest[]) => this.begin(asking));
+    private sharedProbe: Promise<HostFacts> | undefined;
+    private readonly rounds = new Rounds((requests: readonly ControllerRequest[]) => this.begin(requests));
 
     constructor(
         private readonly open: () => HostView,
@@ -74,7 +73,7 @@ class SharedController {
         private readonly clients: ControllerClients | undefined,
     ) {}
 
-    /** To work through it, it is asked anew, together with others who come now; who only looks takes what was just found. */
+    /** Read-only callers may get a recent result. Others get a new inspection, batched with concurrent requests. */
     async find(request: ControllerRequest): Promise<FoundController> {
         const inspection = this.recent(request) ?? (await this.inspected(request));
         return {
@@ -86,59 +85,59 @@ class SharedController {
         };
     }
 
-    /** For who only looks, and has enough of a look that others are just taking. */
-    async glanceAt(look: () => Promise<HostFacts>): Promise<HostFacts> {
-        if (this.glance !== undefined) return this.glance.catch(look);
-        this.glance = look();
+    /** Shares a probe that is already in progress. Only for read-only callers. */
+    async glanceAt(runProbe: () => Promise<HostFacts>): Promise<HostFacts> {
+        if (this.sharedProbe !== undefined) return this.sharedProbe.catch(runProbe);
+        this.sharedProbe = runProbe();
         try {
-            return await this.glance;
+            return await this.sharedProbe;
         } finally {
-            this.glance = undefined;
+            this.sharedProbe = undefined;
         }
     }
 
-    private connection({ way, described }: Usable): ClusterConnection {
-        const { helper, kube, etcd, apiPort } = way.opened;
+    private connection({ shared, described }: Usable): ClusterConnection {
+        const { helper, kube, etcd, apiPort } = shared.opened;
         const doubt = (): void => {
-            if (this.way === way) this.latest = this.underWay = undefined;
+            if (this.shared === shared) this.latest = this.underWay = undefined;
         };
         return {
             ...{ helper, kube, etcd, apiPort, doubt },
             ...described,
-            kubeAt: (address, timeout) => way.opened.kubeAt(address, timeout),
-            etcdAt: (host, timeout) => way.opened.etcdAt(host, timeout),
-            close: way.use(),
+            kubeAt: (address, timeout) => shared.opened.kubeAt(address, timeout),
+            etcdAt: (host, timeout) => shared.opened.etcdAt(host, timeout),
+            close: shared.use(),
         };
     }
 
     private recent({ onlyToRead }: ControllerRequest): Usable | undefined {
         const known = onlyToRead ? this.usable() : undefined;
-        return known !== undefined && isYounger(known.askedAt, IDENTITY_FOR) ? known : undefined;
+        return known !== undefined && isYounger(known.askedAt, IDENTITY_MAX_AGE) ? known : undefined;
     }
 
     private inspected(request: ControllerRequest): Promise<Inspection> {
         const { host } = request.controller;
         const late = (): Error => new ConnectionError({ stage: FINDING_HELPER, host, what: "no response in time" });
-        return before(request.deadline, this.joined(request) ?? this.rounds.ask(request), late);
+        return before(request.deadline, this.inProgress(request) ?? this.rounds.ask(request), late);
     }
 
-    /** What somebody else is just finding out is young enough for who only looks. */
-    private joined({ onlyToRead }: ControllerRequest): Promise<Inspection> | undefined {
+    /** Returns the inspection in progress, if the caller is read-only and it started recently. */
+    private inProgress({ onlyToRead }: ControllerRequest): Promise<Inspection> | undefined {
         const { underWay } = this;
-        return onlyToRead && underWay !== undefined && isYounger(underWay.askedAt, IDENTITY_FOR)
+        return onlyToRead && underWay !== undefined && isYounger(underWay.askedAt, IDENTITY_MAX_AGE)
             ? underWay.inspection
             : undefined;
     }
 
-    /** What was found last, if it can still be worked through. */
+    /** The latest inspection, if it succeeded and its clients are still open. */
     private usable(): Usable | undefined {
         const { latest } = this;
         if (latest === undefined || "error" in latest) return undefined;
-        return latest.way === this.way && !latest.way.isOver ? latest : undefined;
+        return latest.shared === this.shared && !latest.shared.isOver ? latest : undefined;
     }
 
-    private begin(asking: readonly ControllerRequest[]): Promise<Inspection> {
-        const begun = { askedAt: performance.now(), inspection: this.inspect(asking) };
+    private begin(requests: readonly ControllerRequest[]): Promise<Inspection> {
+        const begun = { askedAt: performance.now(), inspection: this.inspect(requests) };
         const ended = (): void => {
             if (this.underWay === begun) this.underWay = undefined;
         };
@@ -147,90 +146,93 @@ class SharedController {
         return begun.inspection;
     }
 
-    private async inspect(asking: readonly ControllerRequest[]): Promise<Inspection> {
-        const deadline = Deadline.after(Math.max(...asking.map(({ limit }) => limit))).heardBy((seen) =>
-            asking.forEach((request) => request.deadline.tell(seen)),
+    private async inspect(requests: readonly ControllerRequest[]): Promise<Inspection> {
+        const deadline = Deadline.after(Math.max(...requests.map(({ limit }) => limit))).heardBy((seen) =>
+            requests.forEach((request) => request.deadline.tell(seen)),
         );
-        const found = (await this.renewed(asking)) ?? (await this.inspectAnew(asking, deadline));
-        // Rounds may overtake each other.
+        const found = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
+        // Rounds can finish out of order.
         if (this.latest === undefined || this.latest.askedAt <= found.askedAt) this.latest = found;
         return found;
     }
 
-    /** The same with its cluster and member as they are now: enough for who only looks, and no command. */
-    private async renewed(asking: readonly ControllerRequest[]): Promise<Usable | undefined> {
-        const known = asking.every(({ onlyToRead }) => onlyToRead) ? this.usable() : undefined;
-        if (known === undefined || !isYounger(known.probedAt, FACTS_FOR)) return undefined;
-        const { way, described } = known;
+    /** Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command. */
+    private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<Usable | undefined> {
+        const known = requests.every(({ onlyToRead }) => onlyToRead) ? this.usable() : undefined;
+        if (known === undefined || !isYounger(known.probedAt, FACTS_MAX_AGE)) return undefined;
+        const { shared, described } = known;
         const askedAt = performance.now();
         try {
-            const helperFacts = { ...described.helperFacts, ...(await way.using(identify)) };
+            const helperFacts = { ...described.helperFacts, ...(await shared.using(identify)) };
             return { ...known, askedAt, described: { ...described, helperFacts } };
         } catch {
             return undefined;
         }
     }
 
-    private async inspectAnew(asking: readonly ControllerRequest[], deadline: Deadline): Promise<Inspection> {
+    private async inspectFully(requests: readonly ControllerRequest[], deadline: Deadline): Promise<Inspection> {
         const askedAt = performance.now();
-        const host = this.livingHost();
-        const look = (): Promise<HostFacts> => host.probe(this.paths, deadline);
-        const isGlance = asking.every(({ onlyToRead }) => onlyToRead);
+        const host = this.connectedHost();
+        const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
+        const isReadOnly = requests.every(({ onlyToRead }) => onlyToRead);
         const ahead = this.readAhead(host, deadline);
-        const facts = await (isGlance ? this.glanceAt(look) : look()).catch((error: unknown) => {
+        const facts = await (isReadOnly ? this.glanceAt(runProbe) : runProbe()).catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
-            throw away(error);
+            throw asAwayError(error);
         });
         try {
             return { facts, probedAt: askedAt, askedAt, ...(await this.describe(host, facts, await ahead, deadline)) };
         } catch (error) {
-            this.way = undefined;
+            this.shared = undefined;
             return { facts, askedAt, error };
         }
     }
 
-    /** An operation stays with the machine that answered first; whoever comes later may meet another one. */
-    private livingHost(): HostView {
+    /**
+     * A host view stays bound to the first machine that responded. Once that is lost, later callers get a new view, and possibly
+     * another machine.
+     */
+    private connectedHost(): HostView {
         if (this.host?.isLost !== false) this.host = this.open();
         return this.host;
     }
 
-    /** Whoever has clients needs no new ones, most likely. */
+    /** Skipped while clients are open, because they can probably be reused. */
     private async readAhead(host: HostView, deadline: Deadline): ReturnType<typeof readAhead> {
-        const isNew = this.way?.isOver !== false;
+        const isNew = this.shared?.isOver !== false;
         return isNew ? readAhead(host, this.paths.dataDir, deadline, this.clients) : undefined;
     }
 
-    /** Through the clients that there are; where they are of no use any more, through new ones. */
+    /** Tries the existing clients first, and creates new ones if they are outdated or fail. */
     private async describe(
         host: HostView,
         facts: HostFacts,
         early: Material | undefined,
         deadline: Deadline,
-    ): Promise<Pick<Usable, "way" | "described">> {
-        const known = this.way;
+    ): Promise<Pick<Usable, "shared" | "described">> {
+        const known = this.shared;
         const fits = known !== undefined && known.host === host && !known.isOver && known.opened.fits(facts);
         if (fits) {
             try {
                 return {
-                    way: known,
+                    shared: known,
                     described: await known.using((opened) => describeController(opened, facts, early, deadline)),
                 };
             } catch (error) {
                 if (error instanceof Unusable) throw error;
             }
         }
-        const way = new Way(host, await openController(host, facts, early, deadline, this.clients));
-        const described = await way.using((opened) => describeController(opened, facts, early, deadline));
-        this.way = way;
-        return { way, described };
+        const shared = new SharedClients(host, await openController(host, facts, early, deadline, this.clients));
+        const described = await shared.using((opened) => describeController(opened, facts, early, deadline));
+        this.shared = shared;
+        return { shared, described };
     }
 }
 
-/** Those who open hosts in the same way share what they find. */
+/** Callers share controllers only if they use the same `OpenHost` function. */
 const known = new WeakMap<OpenHost, Map<string, SharedController>>();
 
-/** Looks at a controller. Fails with an AwayError where its machine does not answer. */
+/** Inspects a controller. Throws an AwayError if its host is unreachable. */
 export function findController(
     request: ControllerRequest,
     openHost: OpenHost,
@@ -239,13 +241,13 @@ export function findController(
     return sharedController(request, openHost, clients).find(request);
 }
 
-/** `look`, or what it would find: a controller that is read itself may be the way to others that are read, too. */
+/** Runs the probe, or shares one in progress. In a refresh, a controller is probed both as a node and as the helper of other nodes. */
 export function glanceAt(
     asked: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,
-    look: () => Promise<HostFacts>,
+    runProbe: () => Promise<HostFacts>,
 ): Promise<HostFacts> {
-    return sharedController(asked, openHost).glanceAt(look);
+    return sharedController(asked, openHost).glanceAt(runProbe);
 }
 
 function sharedController(
@@ -262,7 +264,7 @@ function sharedController(
     return shared;
 }
 
-/** Whoever logs in otherwise, expects another host key or looks elsewhere has nothing in common. */
+/** Requests share nothing if their credentials, host key or paths differ. */
 function keyOf({ host, connection }: ControllerAddress, { dataDir, k0sPath, kubeletRootDir }: ProbePaths): string {
     return createHash("sha256")
         .update(JSON.stringify([host, connection, dataDir, k0sPath, kubeletRootDir]))
@@ -273,7 +275,7 @@ function isYounger(moment: number, milliseconds: number): boolean {
     return performance.now() - moment < milliseconds;
 }
 
-function away(error: unknown): unknown {
+function asAwayError(error: unknown): unknown {
     const isAway = error instanceof ConnectionError && !(error instanceof HostKeyError);
     return isAway ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
 }

@@ -2,13 +2,10 @@ import { treeOf } from "../adapters/tree";
 import { RefusedError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 
-/** A controller of a kind of cluster that has no members to join or leave; not passed over for another one without a word. */
+/** The cluster has no etcd members that could join or leave. Such a controller is reported, not silently skipped. */
 export class UnsupportedStorageError extends RefusedError {}
 
-/**
- * Fails with an UnsupportedStorageError where the controller's cluster does not keep its objects in k0s' own etcd. `nodeConfig`:
- * the configuration in force.
- */
+/** Throws an UnsupportedStorageError unless the cluster uses the etcd that k0s manages. `nodeConfig`: the effective configuration. */
 export function requireOwnEtcd(address: string, status: HostFacts["status"], nodeConfig: unknown): void {
     const kind = otherStorage(status, nodeConfig);
     if (kind === undefined) return;

@@ -25,18 +25,18 @@ import { type LockTiming, momentOf } from "./timing";
 import { awayWithoutTurn, isTurn } from "./turns";
 
 /**
- * An API server that answers nothing for so long may have been removed while we queued; the caller looks for another one.
- * The loss of an etcd leader takes 7 s (observed.md 4).
+ * Milliseconds without a response after which the caller should find another helper: this one may have been removed during the wait.
+ * It exceeds the 7 s that etcd needs to replace a leader (observed.md 4).
  */
-const API_PATIENCE = 15_000;
-/** Whoever finds the Lease changed under its hands each time pauses as for any other hindrance. */
-const TRIES_AT_ONCE = 5;
+const API_TIMEOUT = 15_000;
+/** Write conflicts that are retried immediately, before the normal polling pause applies. */
+const IMMEDIATE_ATTEMPTS = 5;
 
 export interface Acquisition {
     readonly kube: () => Kube;
     readonly kind: LockKind;
     readonly holder: string;
-    /** Whose unfinished operation the holder asks for. */
+    /** Selects the record of an unfinished operation to look up in the Lease. */
     readonly about: RecordSubject;
     readonly timeoutSeconds: number;
     /** Stale Leases of other stacks are taken over too. */
@@ -48,7 +48,7 @@ export interface Acquisition {
 
 type Attempt = { readonly held: HeldLease } | Hindrance;
 
-/** Of each way into a cluster, known by its client: one list, begun after all of them asked, serves many operations of this process. */
+/** Batches the Lease listings of concurrent operations, per client. Each listing starts after all of its callers have requested it. */
 const listings = new WeakMap<Kube, Rounds<void, readonly LeaseObject[]>>();
 
 function allLocks(kube: Kube): Promise<readonly LeaseObject[]> {
@@ -58,8 +58,8 @@ function allLocks(kube: Kube): Promise<readonly LeaseObject[]> {
 }
 
 /**
- * Takes the Lease: takes our own, then looks at the others, and gives ours back when one of them is in the way. Whoever
- * comes second always sees the first, so two never hold both.
+ * Takes the Lease, then lists the other Leases and releases it again if one conflicts. The later of two contenders always sees the
+ * earlier, so they never both proceed.
  */
 export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     const { timing, timeoutSeconds, holder, adoptStale } = acquisition;
@@ -67,27 +67,30 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     const observer = new LeaseObserver(clock, { holder, durationSeconds, adoptStale });
     const announce = announcer(acquisition.log, nameOf(acquisition.kind), clock);
     let end = clock.monotonic() + timeoutSeconds * 1000;
-    let answered = clock.monotonic();
+    let respondedAt = clock.monotonic();
     for (;;) {
         await requireEngine("taking the lock");
         acquisition.proceed?.();
         const attempt = await attemptOnce(acquisition, observer);
         if ("held" in attempt) return attempt.held;
         const now = clock.monotonic();
-        if (!("failure" in attempt)) answered = now;
-        // Operations of this process wait for each other without a limit, and for others from then on.
+        if (!("failure" in attempt)) respondedAt = now;
+        // The timeout applies only to other processes, so it restarts while an operation of this process holds the lock.
         if ("blocker" in attempt && isHeldHere(attempt.blocker)) end = now + timeoutSeconds * 1000;
-        // Nobody renews it, and nobody may take it: to wait longer is of no use.
+        // Waiting is pointless: the Lease is not being renewed, and this stack may not take it over.
         if ("blocker" in attempt && attempt.stale) throw lockHeld(attempt, timeoutSeconds, clock);
-        const left = Math.min(patienceWith(attempt, observer, end), answered + API_PATIENCE) - now;
+        const left = Math.min(waitLimit(attempt, observer, end), respondedAt + API_TIMEOUT) - now;
         if (left <= 0) throw notTaken(attempt, timeoutSeconds, clock);
         announce(attempt);
         await clock.sleep(Math.min(left, timing.pollEvery * (1 + Math.random())));
     }
 }
 
-/** A Lease that may be taken over is waited out to its end, also beyond the time limit: only so does it ever free. */
-function patienceWith(attempt: Attempt, observer: LeaseObserver, end: number): number {
+/**
+ * When to stop waiting. An abandoned Lease that may be taken over is awaited until it expires, even past the timeout, or it would
+ * never be freed.
+ */
+function waitLimit(attempt: Attempt, observer: LeaseObserver, end: number): number {
     if (!("blocker" in attempt)) return end;
     if (isHeldHere(attempt.blocker)) return Infinity;
     if (!observer.mayAdopt(attempt.blocker)) return end;
@@ -105,12 +108,12 @@ async function attemptOnce(acquisition: Acquisition, observer: LeaseObserver): P
 }
 
 async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promise<Attempt> {
-    const before = await survey(acquisition, observer);
+    const before = await checkConflicts(acquisition, observer);
     if (!("name" in before)) return before;
     const taken = await take(acquisition, observer, before.name);
     if (!("held" in taken)) return taken;
     try {
-        const after = await survey(acquisition, observer);
+        const after = await checkConflicts(acquisition, observer);
         if ("name" in after) return taken;
         await taken.held.release(false);
         return after;
@@ -120,21 +123,21 @@ async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promi
     }
 }
 
-/** What keeps us from taking the lock; else the name of the Lease to take. */
-async function survey(
+/** Returns what blocks the lock, or else the name of the Lease to take. */
+async function checkConflicts(
     { kube, kind, holder, log }: Acquisition,
     observer: LeaseObserver,
 ): Promise<Blocked | Missing | { readonly name: string }> {
     const leases = await allLocks(kube());
-    // every one is looked at, so that all of them age together
+    // Observe every Lease, so that their expiry timers run concurrently.
     const stale = new Set(leases.filter((lease) => observer.isStale(lease) && !isHeldHere(lease)));
     const others = leases.filter((lease) => lease.holder !== holder && conflicts(kind, lease));
     const inUse: LeaseObject[] = [];
     for (const lease of others) {
-        const isOurs = stale.has(lease) && observer.mayAdopt(lease);
-        if (isOurs && (await fence(kube(), lease, log))) continue;
-        // Its holder woke up, or another operation of this stack was faster and holds it now: one that lives.
-        if (isOurs) stale.delete(lease);
+        const mayTakeOver = stale.has(lease) && observer.mayAdopt(lease);
+        if (mayTakeOver && (await fence(kube(), lease, log))) continue;
+        // The Lease is live again: its holder has resumed, or another operation of this stack took it first.
+        if (mayTakeOver) stale.delete(lease);
         inUse.push(lease);
     }
     const room = roomFor(kind);
@@ -142,15 +145,15 @@ async function survey(
     if (inUse.length + missing.length <= room) return { name: leaseToTake(kind, inUse) };
     const dead = inUse.filter((lease) => stale.has(lease));
     const living = inUse.find((lease) => !stale.has(lease));
-    // One that lives will make room some day, unless the dead alone take all there is.
+    // A live holder will eventually free a slot, unless stale Leases alone fill all slots.
     const isStale = dead.length > room;
     const blocker = isStale ? dead[0] : living;
     return blocker === undefined ? { missing } : blockedBy(blocker, isStale, observer);
 }
 
 /**
- * Takes a stale Lease from its holder before we do what it forbids: should that one wake up, it finds that its lock is gone.
- * False: it was changed meanwhile.
+ * Clears the holder of a stale, conflicting Lease, so that the holder finds its lock gone if it resumes. Returns false if the Lease
+ * has changed meanwhile.
  */
 async function fence(kube: Kube, lease: LeaseObject, log: Log): Promise<boolean> {
     const done = (await kube.replaceLease({ ...lease, holder: "" })) !== undefined;
@@ -160,7 +163,7 @@ async function fence(kube: Kube, lease: LeaseObject, log: Log): Promise<boolean>
 
 async function take(acquisition: Acquisition, observer: LeaseObserver, name: string): Promise<Attempt> {
     const { kube, holder, about, timing, log } = acquisition;
-    for (let tries = 0; tries < TRIES_AT_ONCE; tries += 1) {
+    for (let tries = 0; tries < IMMEDIATE_ATTEMPTS; tries += 1) {
         const moment = momentOf(timing.clock);
         const hold = (lease: LeaseObject) => ({ held: new HeldLease(kube, lease, moment, about, timing, log) });
         const created = await kube().createLease(newLease(name, holder, timing.durationSeconds, acquisition.kind));
@@ -170,7 +173,7 @@ async function take(acquisition: Acquisition, observer: LeaseObserver, name: str
         if (existing.holder === holder) return hold(existing);
         const taken = await takeOver(acquisition, existing, observer);
         if (taken === "blocked") return blockedBy(existing, observer.isStale(existing), observer);
-        // undefined: somebody was faster; look again who
+        // Undefined means that another client wrote first, so read the Lease again.
         if (taken !== undefined) return hold(taken);
     }
     return { contested: name };

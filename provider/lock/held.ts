@@ -8,25 +8,24 @@ import { recordAbout, recordIn, type RecordSubject, withoutRecord, withRecord } 
 import { elapsedSince, type LockTiming, type Moment, momentOf } from "./timing";
 
 const STAGE = "holding the lock";
-/** A third party may write to our Lease (an annotation); more than this in a row is a fight. */
+/** Another client may annotate the Lease. This many consecutive write conflicts count as contention. */
 const MAX_CONFLICTS = 3;
 
-/** Another way to the cluster, where the operation's own is lost. */
+/** Opens another connection to the cluster, for when the operation's own connection is lost. */
 export type Elsewhere = () => Promise<{ readonly kube: Kube; close(): void }>;
 
-/** A lock that is held. */
 export interface HeldLock {
-    /** Reads the Lease again; fails with a LockError when it is not ours any more or our last renewal is too long ago. */
+    /** Rereads the Lease. Throws a LockError if this operation no longer holds it, or if the last renewal is too old. */
     prove(): Promise<void>;
-    /** How many seconds the Lease lives without a renewal from now on, until it is said otherwise. */
+    /** Sets the Lease's duration, until the next call. */
     stretch(seconds: number): Promise<void>;
-    /** Writes what the operation is about into the Lease, before its first change (safety.md 11). */
+    /** Records the operation in the Lease. Call it before the first change (safety.md 11). */
     record(record: OperationRecord): Promise<void>;
-    /** The cluster has ended with this operation, and the Lease with it: nothing is renewed or given back any more. */
+    /** Stops renewing and skips the release, because this operation has destroyed the cluster and the Lease with it. */
     forget(): void;
     /** As last written. */
     readonly lease: LeaseObject;
-    /** What an earlier holder left unfinished on this machine, or the latest on any, if the Lease still told. */
+    /** The Lease's record of an earlier unfinished operation on this machine, or else its latest record. */
     readonly found: OperationRecord | undefined;
 }
 
@@ -61,7 +60,7 @@ export class HeldLease implements HeldLock {
 
     async prove(): Promise<void> {
         this.requireFresh();
-        await this.serial.run(() => this.look());
+        await this.serial.run(() => this.reload());
         this.requireFresh();
     }
 
@@ -80,25 +79,25 @@ export class HeldLease implements HeldLock {
     }
 
     /**
-     * Gives the lock back, in turns through the connection that the operation had and `elsewhere`. Records that are still of use
-     * stay in a Lease without a holder. Never fails: what the operation did stays done.
+     * Releases the lock, alternating between the operation's connection and `elsewhere`. If unfinished records remain, the Lease is
+     * kept without a holder. Never throws, because a failed release must not fail a completed operation.
      */
     async release(succeeded: boolean, elsewhere?: Elsewhere): Promise<void> {
         this.stop.abort();
         await this.renewing;
         if (this.lost !== undefined || this.forgotten) return;
         const left = this.leftBehind(succeeded);
-        const giveBack = (): Promise<void> =>
+        const releaseLease = (): Promise<void> =>
             this.serial.run(() => (recordIn(left(this.current)) === undefined ? this.remove() : this.abandon(left)));
         const { clock, retryEvery, releaseFor } = this.timing;
         const end = clock.monotonic() + releaseFor;
         for (let isOther = false; ; isOther = !isOther && elsewhere !== undefined) {
             try {
-                await (isOther && elsewhere !== undefined ? this.through(elsewhere, giveBack) : giveBack());
+                await (isOther && elsewhere !== undefined ? this.through(elsewhere, releaseLease) : releaseLease());
                 return;
             } catch (error) {
                 if (clock.monotonic() + retryEvery > end) {
-                    this.tellUnreleased(error);
+                    this.logFailedRelease(error);
                     return;
                 }
             }
@@ -133,7 +132,7 @@ export class HeldLease implements HeldLock {
             await this.write((lease) => lease);
             return true;
         } catch (error) {
-            // the API may be away for a while in a join or leave; `prove` tells when it was too long
+            // The API can be briefly unavailable during a join or leave. `prove` fails if the outage lasted too long.
             this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
@@ -150,14 +149,14 @@ export class HeldLease implements HeldLock {
                     this.renewed = moment;
                     return;
                 }
-                await this.look();
+                await this.reload();
             }
             throw this.lockError(`its Lease ${this.current.name} keeps being modified by another client`);
         });
     }
 
-    /** Adopts the Lease as it stands, if it is still ours. */
-    private async look(): Promise<void> {
+    /** Rereads the Lease, and throws if this operation no longer holds it. */
+    private async reload(): Promise<void> {
         const { namespace, name, holder, uid } = this.current;
         const lease = await this.kube().lease(namespace, name);
         if (lease !== undefined && lease.holder === holder && lease.uid === uid) {
@@ -187,10 +186,10 @@ export class HeldLease implements HeldLock {
     private async remove(): Promise<void> {
         const { namespace, name, resourceVersion } = this.current;
         if (await this.kube().deleteLease(namespace, name, resourceVersion)) return;
-        if (await this.isStillOurs()) await this.kube().deleteLease(namespace, name, this.current.resourceVersion);
+        if (await this.isStillHeld()) await this.kube().deleteLease(namespace, name, this.current.resourceVersion);
     }
 
-    /** Of what the Lease tells, a success takes away what it was about itself, and nothing of others (safety.md 11). */
+    /** A successful operation removes its own record, but never those of other operations (safety.md 11). */
     private leftBehind(succeeded: boolean): (lease: LeaseObject) => LeaseObject {
         const { recorded } = this;
         return succeeded && recorded !== undefined ? (lease) => withoutRecord(lease, recorded) : (lease) => lease;
@@ -199,12 +198,12 @@ export class HeldLease implements HeldLock {
     private async abandon(left: (lease: LeaseObject) => LeaseObject): Promise<void> {
         const free = (): LeaseObject => ({ ...left(this.current), holder: "" });
         if ((await this.kube().replaceLease(free())) !== undefined) return;
-        if (await this.isStillOurs()) await this.kube().replaceLease(free());
+        if (await this.isStillHeld()) await this.kube().replaceLease(free());
     }
 
-    private async isStillOurs(): Promise<boolean> {
+    private async isStillHeld(): Promise<boolean> {
         try {
-            await this.look();
+            await this.reload();
             return true;
         } catch (error) {
             if (error instanceof LockError) return false;
@@ -212,7 +211,7 @@ export class HeldLease implements HeldLock {
         }
     }
 
-    private tellUnreleased(error: unknown): void {
+    private logFailedRelease(error: unknown): void {
         this.log.line(
             `the lock ${this.current.name} could not be released and is no longer renewed: ${reasonOf(error)}`,
             "quiet",

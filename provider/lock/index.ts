@@ -22,15 +22,15 @@ export { type Transition, TransitionWatch } from "./transition";
 export type { LockClock, LockTiming } from "./timing";
 
 export interface LockRequest {
-    /** Asked for each call: the connection may change while the lock is held. */
+    /** Called for every request, because the connection may change while the lock is held. */
     readonly kube: () => Kube;
-    /** For giving the lock back, where `kube` does not answer any more. */
+    /** Used to release the lock if `kube` no longer responds. */
     readonly elsewhere?: Elsewhere;
     readonly clusterId: string;
     readonly kind: LockKind;
     /** organisation/project/stack/name. */
     readonly owner: string;
-    /** The machine that the operation is about, as its record names it; absent for a turn. */
+    /** The operation's host, as in its record. Absent for a turn. */
     readonly target?: string;
     /** How long another process is waited for; 0 aborts at once. Operations of this process queue without a limit. */
     readonly timeoutSeconds: number;
@@ -43,13 +43,12 @@ export interface LockRequest {
     readonly timing?: Partial<LockTiming>;
 }
 
-/** Within this process operations wait for each other, and not at the cluster's locks. */
+/** Operations of this process queue in memory instead of polling the Leases. */
 const queues = new Queues();
 
 /**
- * Runs the action under the lock (safety.md 14) and gives the lock back whatever happens.
- * Fails with a LockError that names holder and age when another process does not let go in time, and at once when it has
- * stopped renewing and must not be taken for dead.
+ * Runs the action under the lock (safety.md 14), and always releases it. Throws a LockError with the holder and its age if another
+ * process keeps the lock past the timeout, or as soon as its Lease is stale but may not be taken over.
  */
 export async function withLock<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
     const { clusterId, kind, log } = request;
@@ -58,13 +57,13 @@ export async function withLock<T>(request: LockRequest, action: (held: HeldLock)
         log.line(`waiting for ${counted(ahead, "other operation")} of this run ${what}`);
     if (isTurn(kind)) {
         const limit = limitOf(kind);
-        // Whoever need not wait for others does not stand behind those that do.
+        // An unlimited turn bypasses the queue, so that it does not wait behind limited ones.
         if (limit === Infinity) return locked(request, action);
         return queues.run(`${clusterId} ${nameOf(kind)}`, limit, queueing, () => locked(request, action));
     }
     const run = (): Promise<T> => locked(request, action);
     const { machine } = kind;
-    // Always in this order: the name, then the machine.
+    // Always queue for the Lease's name before the machine, to avoid deadlocks.
     return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, queueing, () =>
         machine === undefined ? run() : queues.run(`machine ${machine}`, 1, queueing, run),
     );

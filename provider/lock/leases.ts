@@ -16,17 +16,17 @@ export const LOCK_NAMESPACE = "kube-system";
 export const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
 const LOCK_LABEL = "app.kubernetes.io/managed-by";
 const LOCK_LABEL_VALUE = "pulumi-mke";
-/** Which process holds it. */
+/** The random ID of the holder's process. */
 const PROCESS_ANNOTATION = "pulumi-mke/process";
-/** Machine id of the host that its holder works on. */
+/** The machine ID of the host that the holder is changing. */
 const MACHINE_ANNOTATION = "pulumi-mke/machine";
-/** Who holds it, for people: machine and process id. */
+/** The holder's host name and PID, for messages. */
 export const PLACE_ANNOTATION = "pulumi-mke/held-from";
 
 /** What is locked: the control plane, one node by its name, or a turn. */
 export type LockKind = OperationLock | Turn;
 
-/** The lock that an operation works under. `machine`: machine id of its host, which nobody else works on meanwhile. */
+/** The lock that an operation runs under. `machine`: the machine ID of its host, which is locked too. */
 export type OperationLock = ({ readonly controlPlane: true } | { readonly node: string }) & {
     readonly machine?: string;
 };
@@ -38,13 +38,13 @@ const PROCESS_ID = randomUUID();
 const RANDOM_BYTES = 6;
 
 /** Holders of this process whose operations are still running. */
-const living = new Set<string>();
+const activeHolders = new Set<string>();
 
 export function leaseNameOf(kind: OperationLock): string {
     return "node" in kind ? `${NODE_PREFIX}${kind.node}` : CONTROL_PLANE_LEASE;
 }
 
-/** The node that a Lease locks; undefined for the others. */
+/** The name of the locked node, or undefined if this is not a node's Lease. */
 export function nodeLockedBy({ name }: Pick<LeaseObject, "name">): string | undefined {
     return name.startsWith(NODE_PREFIX) ? name.slice(NODE_PREFIX.length) : undefined;
 }
@@ -54,17 +54,17 @@ export function newHolder(owner: string): string {
     return `${owner}/${randomBytes(RANDOM_BYTES).toString("hex")}`;
 }
 
-/** The resource whose operation that holder is: organisation/project/stack/name. */
+/** The resource that a holder belongs to: organisation/project/stack/name. */
 export function ownerOfHolder(holder: string): string {
     return holder.split("/").slice(0, -1).join("/");
 }
 
 export function markLiving(holder: string): void {
-    living.add(holder);
+    activeHolders.add(holder);
 }
 
 export function markEnded(holder: string): void {
-    living.delete(holder);
+    activeHolders.delete(holder);
 }
 
 export function newLease(name: string, holder: string, durationSeconds: number, kind: LockKind): NewLease {
@@ -78,7 +78,7 @@ export function newLease(name: string, holder: string, durationSeconds: number, 
     };
 }
 
-/** The Lease of an earlier holder, taken over. Its operation record stays: it tells what was interrupted. */
+/** Returns the Lease with a new holder. Its operation record is kept, because it identifies the interrupted operation. */
 export function takenOver(
     lease: LeaseObject,
     {
@@ -99,19 +99,22 @@ export function takenOver(
     };
 }
 
-/** True for a Lease that this process holds for an operation of its own that still runs. */
+/** True if a running operation of this process holds the Lease. */
 export function isHeldHere(lease: LeaseObject): boolean {
-    return lease.annotations[PROCESS_ANNOTATION] === PROCESS_ID && living.has(lease.holder);
+    return lease.annotations[PROCESS_ANNOTATION] === PROCESS_ID && activeHolders.has(lease.holder);
 }
 
-/** True for a Lease that nobody holds: released, or left by an ended operation of this very process. */
+/** True if the Lease was released, or was left behind by a finished operation of this process. */
 export function isFree(lease: LeaseObject): boolean {
-    return lease.holder === "" || (lease.annotations[PROCESS_ANNOTATION] === PROCESS_ID && !living.has(lease.holder));
+    return (
+        lease.holder === "" ||
+        (lease.annotations[PROCESS_ANNOTATION] === PROCESS_ID && !activeHolders.has(lease.holder))
+    );
 }
 
 /**
- * Does that Lease keep us from taking ours? One node against another only where both are about one machine; a node against
- * the control plane only between processes, because within one they queue where they must. Turns count only against each other.
+ * True if the Lease conflicts with the requested lock. Two node locks conflict only on the same machine. A node lock conflicts with
+ * the control plane lock only across processes, because one process orders its own operations. Turns conflict only with turns.
  */
 export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
     if (isFree(lease)) return false;
@@ -123,17 +126,17 @@ export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
     return !("node" in kind) || lease.name === CONTROL_PLANE_LEASE;
 }
 
-/** How many Leases that conflict may be held beside ours. */
+/** How many conflicting Leases may be held at the same time as this lock. */
 export function roomFor(kind: LockKind): number {
     return isTurn(kind) ? limitOf(kind) - 1 : 0;
 }
 
-/** The Lease to take; `inUse`: those that conflict. */
+/** The name of the Lease to take. `inUse`: the conflicting Leases. */
 export function leaseToTake(kind: LockKind, inUse: readonly LeaseObject[]): string {
     return isTurn(kind) ? leaseOfTurn(kind, inUse) : leaseNameOf(kind);
 }
 
-/** For people: what is waited for. */
+/** The lock's name in messages. */
 export function nameOf(kind: LockKind): string {
     return isTurn(kind) ? nameOfTurn(kind) : leaseNameOf(kind);
 }

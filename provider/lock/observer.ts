@@ -3,28 +3,29 @@ import { partsOf } from "../model/owner";
 import { ownerOfHolder } from "./leases";
 import type { LockClock } from "./timing";
 
-interface Seen {
+interface Observation {
     readonly version: string;
     readonly since: number;
-    /** It was renewed while it was watched. */
+    /** A renewal has been observed. */
     readonly renewed: boolean;
 }
 
 export interface Observing {
     readonly holder: string;
-    /** Life of a Lease that is not stretched. */
+    /** The default duration of a Lease. */
     readonly durationSeconds: number;
     /** Other stacks' Leases may be taken over too once they are stale (`lock.adoptStale`). */
     readonly adoptStale: boolean;
 }
 
 /**
- * Judges expiry by our own clock: a Lease is stale when it was seen unchanged for as long as it lives. An earlier run of our
- * own stack is stale after the normal life, however long it had stretched its Lease: Pulumi runs one update of a stack at a
- * time, so that run was killed, and whoever still lives renews. It loses nothing by it: it proves its lock before it acts.
+ * Detects expiry with the local clock: a Lease is stale once it has been observed unchanged for its whole duration.
+ *
+ * A Lease of the same stack expires after the default duration, even if it was extended. Pulumi runs one update per stack at a time,
+ * so its holder was killed. This is safe for a live holder too, which keeps renewing and verifies its lock before it acts.
  */
 export class LeaseObserver {
-    private readonly seen = new Map<string, Seen>();
+    private readonly seen = new Map<string, Observation>();
 
     constructor(
         private readonly clock: LockClock,
@@ -37,52 +38,49 @@ export class LeaseObserver {
         const isSame = before?.version === version;
         const since = isSame ? before.since : this.clock.monotonic();
         this.seen.set(lease.name, { version, since, renewed: before !== undefined && (before.renewed || !isSame) });
-        return isSame && this.clock.monotonic() - since >= this.lifeOf(lease);
+        return isSame && this.clock.monotonic() - since >= this.durationOf(lease);
     }
 
-    /** Whoever stopped renewing may be taken for dead: our own stack always, others where the program says so. */
+    /** A stale Lease may be taken over if it belongs to the same stack, or if `lock.adoptStale` is set. */
     mayAdopt({ holder }: LeaseObject): boolean {
         return this.own.adoptStale || isOfSameStack(holder, this.own.holder);
     }
 
-    /** True once it was seen to be renewed. */
+    /** True once a renewal has been observed. */
     isRenewed({ name }: LeaseObject): boolean {
         return this.seen.get(name)?.renewed === true;
     }
 
-    /** Milliseconds since it was first seen as it is. */
+    /** Milliseconds since the Lease's current version was first observed. */
     unchangedFor({ name }: LeaseObject): number {
         const since = this.seen.get(name)?.since;
         return since === undefined ? 0 : this.clock.monotonic() - since;
     }
 
-    /**
-     * The moment, on our clock, when a Lease that is not renewed any more is stale; undefined for one whose holder may just
-     * be between two renewals.
-     */
+    /** The monotonic time at which an abandoned Lease becomes stale. Undefined if its holder may just be between renewals. */
     endOf(lease: LeaseObject): number | undefined {
         const since = this.seen.get(lease.name)?.since;
         const isAbandoned = since !== undefined && this.clock.monotonic() - since > this.own.durationSeconds * 1000;
-        return isAbandoned ? since + this.lifeOf(lease) : undefined;
+        return isAbandoned ? since + this.durationOf(lease) : undefined;
     }
 
-    /** The API was away: nobody could renew, so every Lease gets a whole life from now on. */
+    /** Restarts all expiry timers after an API outage, during which no holder could renew. */
     interrupted(): void {
         this.seen.clear();
     }
 
     /** Milliseconds. */
-    private lifeOf({ holder, durationSeconds }: LeaseObject): number {
-        const isOurs = isOfSameStack(holder, this.own.holder);
-        // A Lease that does not say how long it lives is none that has ended.
+    private durationOf({ holder, durationSeconds }: LeaseObject): number {
+        const isSameStack = isOfSameStack(holder, this.own.holder);
+        // A Lease without a duration gets the default, rather than counting as expired.
         const life = durationSeconds > 0 ? durationSeconds : this.own.durationSeconds;
-        return (isOurs ? Math.min(life, this.own.durationSeconds) : life) * 1000;
+        return (isSameStack ? Math.min(life, this.own.durationSeconds) : life) * 1000;
     }
 }
 
 /**
- * The same organisation, project and stack, of holders made by `newHolder`. The operation record does not count: that of an
- * earlier holder stays in a Lease until the next one writes its own.
+ * Compares the organisation, project and stack of two holders. The operation record is not used, because it may still be that of a
+ * previous holder.
  */
 function isOfSameStack(one: string, other: string): boolean {
     return stackOf(one) === stackOf(other);

@@ -7,8 +7,8 @@ import { recordAbout, recordsIn, type RecordSubject } from "./records";
 import { age } from "./refusal";
 
 /**
- * What an earlier holder of that Lease noted and, if the Lease is still there, did not bring to its end: about that machine,
- * or the latest. For a first look without the lock; what is carried out goes by what the lock itself found.
+ * Reads the record of an unfinished operation on this machine, or else the latest record, without taking the lock. Use it only for the
+ * preliminary plan; the plan that is applied uses `HeldLock.found`.
  */
 export async function recordLeft(
     kube: Kube,
@@ -25,7 +25,7 @@ export async function recordsLeft(kube: Kube, kind: OperationLock): Promise<Oper
     return lease === undefined ? [] : recordsIn(lease);
 }
 
-/** Whether somebody holds it, or was killed with it: its Lease has a holder. */
+/** True if the Lease has a holder, even one that was killed. */
 export async function isHeld(kube: Kube, kind: OperationLock): Promise<boolean> {
     const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
     return lease !== undefined && !isFree(lease);
@@ -45,7 +45,7 @@ export function locksIn(leases: readonly LeaseObject[], now: number): LockSeen[]
         }));
 }
 
-/** Operations that have begun to change something and did not come to their end, `held`: yet, as somebody holds their lock. */
+/** Operations that have started making changes and have not finished. `held`: the Lease has a holder, so they may still be running. */
 export function operationsIn(
     leases: readonly LeaseObject[],
 ): { readonly record: OperationRecord; readonly held: boolean }[] {

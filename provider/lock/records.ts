@@ -1,21 +1,21 @@
 import type { LeaseObject } from "../adapters/kube";
 import { isOperationRecord, type OperationRecord } from "../model/host";
 
-/** What the operation that holds, or last held, the Lease is about: an OperationRecord as JSON (safety.md 11). */
+/** The OperationRecord of the Lease's current or last holder, as JSON (safety.md 11). */
 export const OPERATION_ANNOTATION = "pulumi-mke/operation";
-/** What earlier holders left unfinished elsewhere: an array of the same as JSON, the oldest first. */
+/** The unfinished OperationRecords of earlier holders, as a JSON array, oldest first. */
 const UNFINISHED_ANNOTATION = "pulumi-mke/unfinished-operations";
 
-/** Whose operation on which machine: of each there is one record at most, however many others come between. */
+/** The key of a record. A Lease keeps at most one record per owner and target, however many other operations intervene. */
 export type RecordSubject = Pick<OperationRecord, "owner" | "target">;
 
-/** The record of the operation that holds, or last held, the Lease; undefined: none, or one that cannot be read. */
+/** The record of the Lease's current or last holder. Undefined if it is missing or malformed. */
 export function recordIn(lease: LeaseObject): OperationRecord | undefined {
     const record = parsed(lease, OPERATION_ANNOTATION);
     return isOperationRecord(record) ? record : undefined;
 }
 
-/** The record about that machine; where there is none, the latest of all, which may know it by another address. */
+/** The subject's record, or else the latest record, which may refer to the same machine by another address. */
 export function recordAbout(lease: LeaseObject, subject: RecordSubject): OperationRecord | undefined {
     return recordsIn(lease).find((record) => isAbout(record, subject)) ?? recordIn(lease);
 }
@@ -36,7 +36,7 @@ function isAbout({ owner, target }: OperationRecord, subject: RecordSubject): bo
     return owner === subject.owner && target === subject.target;
 }
 
-/** Of all operations that hold or held the Lease and did not come to their end, oldest first. */
+/** The records of all unfinished operations, oldest first. */
 export function recordsIn(lease: LeaseObject): OperationRecord[] {
     const earlier = parsed(lease, UNFINISHED_ANNOTATION);
     const latest = recordIn(lease);
@@ -46,9 +46,9 @@ export function recordsIn(lease: LeaseObject): OperationRecord[] {
     ];
 }
 
-/** The latest one stands where versions that knew only one look for it. */
+/** The latest record has its own annotation, which is the only one that earlier releases read. */
 function withRecords(lease: LeaseObject, records: readonly OperationRecord[]): LeaseObject {
-    const kept = Object.entries(lease.annotations).filter(([name]) => !OURS.includes(name));
+    const kept = Object.entries(lease.annotations).filter(([name]) => !RECORD_ANNOTATIONS.includes(name));
     const latest = records.at(-1);
     const earlier = records.slice(0, -1);
     return {
@@ -61,7 +61,7 @@ function withRecords(lease: LeaseObject, records: readonly OperationRecord[]): L
     };
 }
 
-const OURS: readonly string[] = [OPERATION_ANNOTATION, UNFINISHED_ANNOTATION];
+const RECORD_ANNOTATIONS: readonly string[] = [OPERATION_ANNOTATION, UNFINISHED_ANNOTATION];
 
 function parsed({ annotations }: LeaseObject, name: string): unknown {
     try {

@@ -9,37 +9,37 @@ import type { LockClock } from "./timing";
 
 const STAGE = "waiting for the lock";
 
-/** Somebody else holds what we want. */
+/** Another operation holds a conflicting Lease. */
 export interface Blocked {
     readonly blocker: LeaseObject;
-    /** It was seen unchanged for its whole life, and is not ours to take over. */
+    /** The Lease has expired, but this stack may not take it over. */
     readonly stale: boolean;
-    /** Milliseconds that it was watched without a renewal. */
+    /** Milliseconds for which no renewal was observed. */
     readonly unchangedFor: number;
 }
 
-/** No more nodes of the pool may be away, and on these nobody is at work. */
+/** The pool has reached `maxUnavailable` because of these nodes, which no operation is changing. */
 export interface Missing {
     readonly missing: readonly string[];
 }
 
-/** Nobody holds the Lease of that name, and each time somebody else changed it first. */
+/** The named Lease is free, but another client modified it before every attempt to take it. */
 export interface Contested {
     readonly contested: string;
 }
 
-/** Why the lock is not ours yet. */
+/** Why an attempt to take the lock failed. */
 export type Hindrance = Blocked | Missing | Contested | { readonly failure: MkeError };
 
-/** Says who holds it: at once, then more and more seldom. */
+/** Returns a function that logs the reason for the wait: immediately, then at growing intervals. */
 export function announcer(log: Log, name: string, clock: LockClock): (attempt: Hindrance) => void {
     const isTime = seldom(() => clock.monotonic());
     return (attempt) => {
-        if (isTime()) log.line(`waiting for the lock ${name}: ${inWords(attempt, clock)}`);
+        if (isTime()) log.line(`waiting for the lock ${name}: ${describeHindrance(attempt, clock)}`);
     };
 }
 
-function inWords(attempt: Hindrance, clock: LockClock): string {
+function describeHindrance(attempt: Hindrance, clock: LockClock): string {
     if ("failure" in attempt) return reasonOf(attempt.failure);
     if ("contested" in attempt) return describeContest(attempt);
     return "missing" in attempt ? describeMissing(attempt) : describeHolder(attempt.blocker, clock.wall());
@@ -47,7 +47,7 @@ function inWords(attempt: Hindrance, clock: LockClock): string {
 
 const LIMIT = "timeouts.lock";
 
-/** The error where it was waited for long enough. */
+/** The error for a wait that has timed out. */
 export function notTaken(attempt: Hindrance, timeoutSeconds: number, clock: LockClock): MkeError {
     // A failure with a runbook topic needs that repair, not more time.
     if ("failure" in attempt) return attempt.failure.topic ? attempt.failure : namingInput(attempt.failure, LIMIT);
@@ -85,7 +85,7 @@ function describeMissing({ missing }: Missing): string {
     return `${counted(missing.length, "node")} of the pool already unavailable, NotReady or cordoned: ${shortList(missing)}`;
 }
 
-/** Names holder, age, whether it still lives, and the ways out. */
+/** The error for a held lock, with its holder, its age, whether it is stale, and how to proceed. */
 export function lockHeld(
     { blocker, stale, unchangedFor }: Blocked,
     timeoutSeconds: number,
@@ -117,7 +117,7 @@ function describeHolder(lease: LeaseObject, now: number): string {
     );
 }
 
-/** Whole seconds from that time of a Lease until `now`. */
+/** Whole seconds from a Lease's timestamp until `now`. */
 export function age(time: string, now: number): number {
     return Math.max(0, Math.round((now - Date.parse(time)) / 1000));
 }

@@ -1,27 +1,27 @@
 import { setTimeout as sleepFor } from "node:timers/promises";
 
-/** Two clocks, because each is blind to something: the monotonic one stops while a machine sleeps, the wall clock is set. */
+/** Both clocks are needed: the monotonic clock stops while the machine is suspended, and the wall clock can be adjusted. */
 export interface LockClock {
     /** Milliseconds. */
     monotonic(): number;
     /** Milliseconds since 1970. */
     wall(): number;
-    /** Ends early, without an error, when the signal is given. */
+    /** Resolves early if the signal is aborted. */
     sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;
 }
 
 export interface LockTiming {
-    /** Life of the Lease without a renewal, seconds; default 60. */
+    /** Seconds until the Lease expires without a renewal; default 60. */
     readonly durationSeconds: number;
     /** Milliseconds between renewals; default 20 000. */
     readonly renewEvery: number;
     /** Milliseconds until a failed renewal is tried again; default 2000. */
     readonly retryEvery: number;
-    /** Milliseconds in which giving it back is tried again; default 60 000. */
+    /** Milliseconds for which a failed release is retried; default 60 000. */
     readonly releaseFor: number;
-    /** Milliseconds between looks at a lock that somebody else holds; default 2000, plus up to as much at random. */
+    /** Milliseconds between polls of a held lock; default 2000, plus up to 100% jitter. */
     readonly pollEvery: number;
-    /** Milliseconds of a Lease's life that must be left for the call after a proof; default 10 000. */
+    /** Milliseconds of the Lease's duration that `prove` requires to remain for the next call; default 10 000. */
     readonly margin: number;
     readonly clock: LockClock;
 }
@@ -54,7 +54,7 @@ export function momentOf(clock: LockClock): Moment {
     return { monotonic: clock.monotonic(), wall: clock.wall() };
 }
 
-/** The longer of what the clocks say: a holder must count the time its machine slept. */
+/** The larger of the two clocks' differences, because a holder must count the time for which its machine was suspended. */
 export function elapsedSince(clock: LockClock, moment: Moment): number {
     return Math.max(clock.monotonic() - moment.monotonic, clock.wall() - moment.wall);
 }

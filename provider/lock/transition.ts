@@ -5,22 +5,22 @@ import { LeaseObserver } from "./observer";
 import { recordIn } from "./records";
 import { DEFAULT_TIMING, type LockClock } from "./timing";
 
-/** What the operations of others move at this moment, as their locks tell. */
+/** The changes that other operations are making, according to their locks. */
 export interface Transition {
     /** Nodes that are being added or removed. */
     readonly nodeNames: readonly string[];
-    /** The same, where it is not known yet whether the holder of the lock lives. */
+    /** Nodes that are locked by a holder that is not yet known to be alive or dead. */
     readonly undecided: readonly string[];
-    /** An operation on the control plane other than ours is under way, or may be. */
+    /** Another control plane operation is, or may be, in progress. */
     readonly controlPlane: boolean;
 }
 
-type Life = "living" | "undecided" | "ended";
+type Liveness = "living" | "undecided" | "ended";
 
 /**
- * Watches the locks of other operations during one check. A holder lives if it is of this process, was seen to renew, or
- * renewed within the life of its Lease by the wall clock; a Lease that looks older (the clocks may differ) is watched, and
- * its holder is dead once it stayed unchanged for its whole life.
+ * Watches other operations' locks during one check. A holder is alive if it belongs to this process, was observed renewing, or has an
+ * unexpired Lease by the wall clock. Clocks can be skewed, so a holder counts as dead only once its Lease has been observed unchanged
+ * for its whole duration.
  */
 export class TransitionWatch {
     private readonly observer: LeaseObserver;
@@ -36,8 +36,8 @@ export class TransitionWatch {
     look(leases: readonly LeaseObject[], nodes: readonly NodeObject[]): Transition {
         const others = leases
             .filter((lease) => lease.holder !== this.ownHolder)
-            .map((lease) => ({ lease, life: this.lifeOf(lease), names: nodesOf(lease, nodes) }));
-        const named = (life: Life): string[] =>
+            .map((lease) => ({ lease, life: this.livenessOf(lease), names: nodesOf(lease, nodes) }));
+        const named = (life: Liveness): string[] =>
             others.filter((other) => other.life === life).flatMap(({ names }) => names);
         return {
             nodeNames: named("living"),
@@ -46,7 +46,7 @@ export class TransitionWatch {
         };
     }
 
-    private lifeOf(lease: LeaseObject): Life {
+    private livenessOf(lease: LeaseObject): Liveness {
         const isStale = this.observer.isStale(lease);
         if (isFree(lease) || isStale) return "ended";
         if (isHeldHere(lease) || this.observer.isRenewed(lease)) return "living";

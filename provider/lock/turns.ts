@@ -1,18 +1,18 @@
 import type { LeaseObject } from "../adapters/kube";
 
 /**
- * Of a turn so many may be taken at a time. It is no permission to change anything: an operation takes it that holds its own lock
- * already.
+ * A slot that limits concurrent drains, or the unavailable nodes of a pool. It does not authorise any change: the operation must
+ * already hold its own lock.
  */
 export type Turn = { readonly drain: number } | { readonly away: Away };
 
-/** A node of a pool that is drained, restarted or taken out. */
+/** A pool's node that is being drained, restarted or removed. */
 export interface Away {
     readonly pool: string;
     readonly node: string;
-    /** Nodes of the pool that may be away at a time; Infinity: this one need not wait, and only counts for others. */
+    /** How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but still counts against others. */
     readonly limit: number;
-    /** Names of those that are away, with or without a turn. */
+    /** Returns the names of the pool's unavailable nodes, whether or not they hold a turn. */
     readonly others: () => Promise<readonly string[]>;
 }
 
@@ -28,7 +28,7 @@ export function isTurnLease({ name }: Pick<LeaseObject, "name">): boolean {
     return name.startsWith(DRAIN_PREFIX) || name.startsWith(AWAY_PREFIX);
 }
 
-/** Turns to drain count against each other, and those of one pool. */
+/** A drain turn competes with all other drain turns, and a pool's turn with the others of that pool. */
 export function countsAgainst(turn: Turn, { name, annotations }: LeaseObject): boolean {
     if ("drain" in turn) return name.startsWith(DRAIN_PREFIX);
     const { pool, node } = turn.away;
@@ -39,7 +39,7 @@ export function limitOf(turn: Turn): number {
     return "drain" in turn ? turn.drain : turn.away.limit;
 }
 
-/** The Lease to take: of the node, or for a turn to drain the first that is none of those in use. */
+/** The name of the Lease to take: the node's own for a pool's turn, or the first free slot for a drain. */
 export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
     if ("away" in turn) return leaseOfAway(turn.away.node);
     let index = 0;
@@ -47,7 +47,7 @@ export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
     return `${DRAIN_PREFIX}${index}`;
 }
 
-/** Names of the pool's nodes that are away without a turn of anybody's. */
+/** The names of the pool's unavailable nodes that hold no turn. */
 export async function awayWithoutTurn(turn: Turn, inUse: readonly LeaseObject[]): Promise<readonly string[]> {
     if ("drain" in turn || turn.away.limit === Infinity) return [];
     const { node, others } = turn.away;
@@ -59,7 +59,7 @@ export function annotationsOfTurn(turn: Turn): Record<string, string> {
     return "away" in turn ? { [POOL_ANNOTATION]: turn.away.pool } : {};
 }
 
-/** For people: what is waited for. */
+/** The turn's purpose, for messages. */
 export function nameOfTurn(turn: Turn): string {
     return "drain" in turn ? "to drain" : `to disrupt a node of pool ${turn.away.pool}`;
 }

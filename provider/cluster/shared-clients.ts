@@ -1,13 +1,13 @@
 import type { HostView } from "../adapters/host";
 import type { OpenController } from "./controller";
 
-/** Milliseconds that the clients stay when nobody works through them any more: the next operation of the run may come by then. */
-const KEPT_FOR = 30_000;
+/** Milliseconds for which idle clients stay open, so that the run's next operation can reuse them. */
+const IDLE_TIMEOUT = 30_000;
 
-/** The clients of one controller, and how many work through them. They end soon after the last one. */
-export class Way {
+/** One controller's clients, with a reference count. They close soon after their last user has released them. */
+export class SharedClients {
     private users = 0;
-    private ending: NodeJS.Timeout | undefined;
+    private idleTimer: NodeJS.Timeout | undefined;
     private ended = false;
 
     constructor(
@@ -19,16 +19,16 @@ export class Way {
         return this.ended || this.host.isLost;
     }
 
-    /** Answers how to give it back. */
+    /** Takes a reference, and returns a function that releases it. */
     use(): () => void {
         this.users += 1;
-        clearTimeout(this.ending);
+        clearTimeout(this.idleTimer);
         let isUsed = true;
         return () => {
             if (!isUsed) return;
             isUsed = false;
             this.users -= 1;
-            if (this.users === 0) this.ending = setTimeout(() => this.end(), KEPT_FOR).unref();
+            if (this.users === 0) this.idleTimer = setTimeout(() => this.end(), IDLE_TIMEOUT).unref();
         };
     }
 
