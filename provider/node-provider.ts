@@ -78,12 +78,10 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         action: () => Promise<T>,
         isUpdate = false,
     ): Promise<T> =>
-        run.turns
-            .watching(() => asOperation(() => withResultLine(bag, didBy, action)))
-            .catch((error: unknown) => {
-                run.noteFailure(withLogins(bag), isUpdate);
-                throw error;
-            });
+        asOperation(() => withResultLine(bag, didBy, action)).catch((error: unknown) => {
+            run.noteFailure(withLogins(bag), isUpdate);
+            throw error;
+        });
     const stored = (outs: NodeOutputs): Bag => {
         run.program.applied(outs);
         return load.state().encodeOutputs(outs);

@@ -4,14 +4,7 @@ import { type Bag, bagOf, holdsUnknown, isBag, isMissing } from "../model/bag";
 import type { Ticket } from "../model/bootstrap";
 import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
-import {
-    type DeclaredGroup,
-    type DeclaredNode,
-    type Failure,
-    ownersOf,
-    parseLinks,
-    parseManifest,
-} from "../model/manifest";
+import { type DeclaredGroup, type DeclaredNode, ownersOf, parseLinks, parseManifest } from "../model/manifest";
 import { nodeKey } from "../model/owner";
 import { Roster } from "../model/roster";
 import type { NodeOutputs } from "../state/outputs";
@@ -74,8 +67,6 @@ interface Checked {
  */
 export class Program {
     readonly replacements = new Replacements();
-    /** The node operations of this run that have failed. */
-    readonly failures: Failure[] = [];
     private readonly entries = new Map<string, Entry>();
     private readonly byFormerOwner = new Map<string, Entry>();
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
@@ -177,10 +168,6 @@ export class Program {
     applied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
         if (status !== "joining") Object.assign(this.own(outs) ?? {}, { clusterId, machineId, progress: "joined" });
-    }
-
-    failed(node: Named, clusterId: string | undefined): void {
-        this.failures.push({ owner: node.owner, clusterId, links: this.own(node)?.links });
     }
 
     nodes(): DeclaredNode[] {

@@ -3,6 +3,7 @@ import { RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
 import type { NodeInputs } from "../model/inputs";
+import type { FailureLog } from "./failures";
 import { keyOf, type Named } from "./program";
 
 /** A resource whose node is being replaced, with its new inputs. */
@@ -40,12 +41,14 @@ export class ReplacementTurns {
     private readonly resumed = new Map<string, Promise<void>[]>();
     /** By group: a host that has not joined after its predecessor was removed. */
     private readonly missing = new Map<string, string>();
-    private failures = 0;
 
-    constructor(private readonly timing: TurnTiming = { quiet: 1000, start: 30_000 }) {}
+    constructor(
+        private readonly failures: FailureLog,
+        private readonly timing: TurnTiming = { quiet: 1000, start: 30_000 },
+    ) {}
 
     checkOnce(node: Named, check: () => Promise<Turn>): Promise<Turn> {
-        const result = this.checks.get(keyOf(node)) ?? this.watching(check);
+        const result = this.checks.get(keyOf(node)) ?? check();
         this.checks.set(keyOf(node), result);
         return result;
     }
@@ -59,7 +62,10 @@ export class ReplacementTurns {
     remove(turn: Turn, removal: () => Promise<void>): Promise<void> {
         return new Promise((removed, failed: (error: unknown) => void) => {
             const replace = async (): Promise<void> => {
-                await this.watching(removal);
+                await removal().catch((error: unknown) => {
+                    this.failures.add(turn, turn.clusterId);
+                    throw error;
+                });
                 this.removed.add(keyOf(turn));
                 const successor = this.successorOf(turn);
                 removed();
@@ -87,27 +93,18 @@ export class ReplacementTurns {
         return outcome;
     }
 
-    /** Runs any operation, and counts its failure. */
-    async watching<T>(action: () => Promise<T>): Promise<T> {
-        try {
-            return await action();
-        } catch (error) {
-            this.failures += 1;
-            throw error;
-        }
-    }
-
     private async inTurn(turn: Turn, action: () => Promise<void>): Promise<void> {
         const { limit, log } = turn;
         const group = groupOf(turn);
-        const failuresBefore = this.failures;
+        const failuresBefore = this.failures.all.length;
         const admitted = async (): Promise<void> => {
             if (!(await this.allChecksPass())) throw stopped(turn, "the successor of another node could not join");
             if (limit === undefined) return action();
             await Promise.all(this.resumed.get(group) ?? []);
             const missing = this.missing.get(group);
             if (missing !== undefined) throw stopped(turn, `${missing} has not joined`);
-            if (this.failures > failuresBefore) throw stopped(turn, "another operation of this run has failed");
+            if (this.failures.all.length > failuresBefore)
+                throw stopped(turn, "another operation of this run has failed");
             return action();
         };
         const waiting = (): void => log.line("waiting for other nodes to be replaced");

@@ -28,10 +28,6 @@ const ACTIVE: readonly Phase[] = ["queued", "preparing", ...IN_TURN];
 
 /** Orders the turns of one cluster within this process. The engine starts them in any order, and may never start some. */
 export class Rollout {
-    /** The first node that failed. No further upgrade or restart of a healthy node starts in this run. */
-    failedAt: string | undefined;
-    /** A controller whose join failed after it had become a voter. No further controller joins in this run. */
-    failedJoin: string | undefined;
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();
@@ -85,10 +81,6 @@ export class Rollout {
     /** All workers wait for one removal of the replaced controllers. */
     retireOnce(removal: () => Promise<void>): Promise<void> {
         return (this.retirement ??= removal());
-    }
-
-    stopAt(nodeName: string): void {
-        this.failedAt ??= nodeName;
     }
 
     /** A resumed turn is not among them, so it holds the other nodes back until it has completed. */

@@ -1,6 +1,7 @@
 import type { RunBackups } from "../model/backups";
 import type { Departures } from "../model/manifest";
 import type { Bag } from "../model/bag";
+import { FailureLog } from "./failures";
 import { InFlight } from "./in-flight";
 import { controllersIn, KnownControllers } from "./known-controllers";
 import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
@@ -34,7 +35,8 @@ export class Run {
     readonly tokens = new Set<string>();
     readonly permissions = new Permissions();
     readonly program = new Program();
-    readonly turns = new ReplacementTurns();
+    readonly failures = new FailureLog(this.program);
+    readonly turns = new ReplacementTurns(this.failures);
     readonly dependents = new KnownDependents();
     /** By the resource that will install it. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
@@ -79,8 +81,11 @@ export class Run {
         const listed = controllersIn(inputs["cluster"], []).map(({ host }) => host);
         const clusterId =
             typeof inputs["clusterId"] === "string" ? inputs["clusterId"] : this.controllers.clusterOf(listed);
-        this.program.failed(namedBy(inputs), clusterId);
-        if (!isUpdate) this.rolloutOf(clusterId).stopAt(resourceName(inputs));
+        this.failures.add(
+            namedBy(inputs),
+            clusterId,
+            isUpdate ? undefined : { stops: "turns", name: resourceName(inputs) },
+        );
     }
 
     rolloutOf(clusterId: string | undefined): Rollout {

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, it } from "mocha";
 import { silentLog } from "../../provider/basics/log";
+import { FailureLog } from "../../provider/run/failures";
+import { Program } from "../../provider/run/program";
 import { ReplacementTurns, type Turn } from "../../provider/run/replacement-turns";
 
 const turnOf = (name: string, limit: number | undefined, pool = "p"): Turn => ({
@@ -11,7 +13,8 @@ const turnOf = (name: string, limit: number | undefined, pool = "p"): Turn => ({
 const failure = () => Promise.reject(new Error("no space left"));
 
 function rollout(start = 60_000) {
-    const turns = new ReplacementTurns({ quiet: 0, start });
+    const failures = new FailureLog(new Program());
+    const turns = new ReplacementTurns(failures, { quiet: 0, start });
     const events: string[] = [];
     const note = (event: string) => sleep(1).then(() => void events.push(event));
     const remove = (turn: Turn) => turns.remove(turn, () => note(`-${turn.host}`));
@@ -19,7 +22,7 @@ function rollout(start = 60_000) {
         await remove(turn);
         await turns.join(turn, join);
     };
-    return { turns, events, note, remove, replace };
+    return { failures, turns, events, note, remove, replace };
 }
 
 describe("the turns of delete-first replacements", () => {
@@ -56,8 +59,11 @@ describe("the turns of delete-first replacements", () => {
     });
 
     it("stop a waiting node after any failure of the run", async () => {
-        const { turns, note, replace } = rollout();
-        const first = replace(turnOf("a", 1), () => turns.watching(failure).catch(() => note("+a")));
+        const { failures, note, replace } = rollout();
+        const first = replace(turnOf("a", 1), () => {
+            failures.add(turnOf("x", 1), "green");
+            return note("+a");
+        });
         await Promise.all([first, assert.rejects(replace(turnOf("b", 1)), /another operation of this run has failed/)]);
     });
 

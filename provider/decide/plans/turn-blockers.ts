@@ -22,13 +22,16 @@ export interface RolloutSituation extends NodeInCluster {
     readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
 
+/** A killed run stores nothing, so after a revert Pulumi sees no reason to update that node. */
+const AFTER_KILL = "If this run does not update that node, run `pulumi up --refresh` in its stack.";
+
 /** A failure stops the rollout, also in later runs. A node whose own turn is unfinished goes first. */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
     const { nodeName, stoppedAt = nodeName } = situation;
     if (stoppedAt !== nodeName) return [{ what: describeStop(stoppedAt), transient: false }];
     return ownUnfinishedWork(situation).length > 0
         ? []
-        : unfinishedTurns(situation).map((what) => ({ what, transient: false }));
+        : unfinishedTurns(situation).map((what) => ({ what, transient: false, advice: [AFTER_KILL] }));
 }
 
 export function describeStop(nodeName: string): string {

@@ -102,7 +102,7 @@ async function checkSuccessor({ prefetch }: JoinOptions, round: Round<AddOnHost>
 /** Joins a node that may be the successor of a dead one (safety.md 25). */
 async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
     const { session, facts, plan } = round;
-    const { failedJoin } = session.run.rolloutOf(facts.cluster.helper.clusterId);
+    const failedJoin = session.run.failures.stoppedBy(facts.cluster.helper.clusterId, "joins");
     if (failedJoin !== undefined && facts.inputs.role !== "worker") {
         const advice = `Fix the error of ${failedJoin}, then run \`pulumi up\` again.`;
         const refusal = refuse(`the rollout stopped, because ${failedJoin} has not completed its join`, []);

@@ -18,7 +18,10 @@ export async function joinOverlapping(node: Node, options: JoinOptions): Promise
     };
     const failed = (operation: HostOperation, error: unknown): unknown => {
         if (turn.voter !== undefined)
-            run.rolloutOf(operation.clusterFacts.helper.clusterId).failedJoin ??= operation.nodeName;
+            run.failures.add(inputs, operation.clusterFacts.helper.clusterId, {
+                stops: "joins",
+                name: operation.nodeName,
+            });
         return error instanceof InitFailure ? error : options.failed(operation, error);
     };
     const first = await reconcile(node, joinTask(run, { ...options, failed, yieldsLock }));

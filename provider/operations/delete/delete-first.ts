@@ -20,7 +20,7 @@ import { deleteInRun } from "./delete-in-run";
 export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
     const turn = await checkedTurn(run, old);
     if (turn?.limit !== undefined && run.program.isLastOfComponent(old)) await run.turns.awaitRoom(turn);
-    if (run.program.failures.length === 0) return;
+    if (run.failures.all.length === 0) return;
     const node = newNode(run, run.removalInputs(old), old);
     const { cluster } = await withSession(node, (session) => gatherSharedFacts(session, "remove"));
     const refusal = checkRunGuards(deleteInRun(run, old), { host: undefined, cluster, isLast: false });

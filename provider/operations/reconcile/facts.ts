@@ -89,7 +89,7 @@ export function factsOf(
             departures: run.departures(clusterId),
             mayStrandWorkers: allowsStranding(run.program.checkedInputs(), inputs),
             inProgress: run.rolloutOf(clusterId).inProgress(),
-            stoppedAt: run.rolloutOf(clusterId).failedAt,
+            stoppedAt: run.failures.stoppedBy(clusterId, "turns"),
             replacedWorkers: run.program.replacements
                 .confirmed()
                 .filter(

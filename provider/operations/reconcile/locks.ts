@@ -44,7 +44,7 @@ export function inSlot<T>(
             return await action(held);
         } catch (error) {
             // After a lost connection, the operation may still succeed through another helper.
-            if (!isConnectionLost(error)) run.program.failed(inputs, cluster.helperFacts.clusterId);
+            if (!isConnectionLost(error)) run.failures.add(inputs, cluster.helperFacts.clusterId);
             throw error;
         }
     });

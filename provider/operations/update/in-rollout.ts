@@ -1,3 +1,4 @@
+/** An update that interrupts a healthy node takes its turn, or is deferred with none of its changes (safety.md 36). */
 import { documentPath } from "../../basics/documents";
 import { describeStop } from "../../decide/plans/turn-blockers";
 import { withLogins } from "../../inputs/controllers";
@@ -29,44 +30,39 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: 
 
 /** Drift with which a node goes before the others. */
 const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNPROVEN_CHANGE];
-const ONLY_REPAIR: readonly Work[] = ["upgrade", "maintenance"];
+export const ONLY_REPAIR: readonly Work[] = ["upgrade", "maintenance"];
 
 /** A node's place in its cluster's rollout. */
 interface Place {
     readonly rollout: Rollout;
     readonly self: Participant;
+    /** The node whose failure has stopped the rollout. */
+    readonly stoppedBy: () => string | undefined;
 }
 
-/** Updates a node. If that interrupts a healthy node, it takes its turn, or is deferred with none of its changes (safety.md 36). */
-export function updateInRollout(request: UpdateRequest): Promise<Updated> {
-    const { run, olds, given } = request;
-    const rollout = run.rolloutOf(olds.clusterId);
-    const hasFailed = olds.drift.some((line) => FAILURES.includes(line));
-    const self = { nodeName: olds.nodeName, kind: kindOf(given.role), log: logOf(withLogins(given)), hasFailed };
-    const place = { rollout, self };
-    // An interrupted join is ordered with the other joins instead.
-    if (olds.status === "joining") return converge(place, request, ONLY_REPAIR);
-    const isScheduled = needsUpgrade(olds, given) || needsMaintenance(olds, given);
-    return rollout.participate(self, () =>
-        isScheduled
-            ? stoppingOnFailure(place, withScheduledWork(place, request))
-            : converge(place, request, ["upgrade"]),
-    );
+export function placeOf({ run, olds, given }: UpdateRequest): Place {
+    const { nodeName, clusterId, drift } = olds;
+    const hasFailed = drift.some((line) => FAILURES.includes(line));
+    return {
+        rollout: run.rolloutOf(clusterId),
+        self: { nodeName, kind: kindOf(given.role), log: logOf(withLogins(given)), hasFailed },
+        stoppedBy: () => run.failures.stoppedBy(clusterId, "turns"),
+    };
 }
 
 /** An update without an upgrade or a new maintenance. A deferral succeeds, because Pulumi starts nothing after a failure. */
-async function converge(place: Place, request: UpdateRequest, postponed: readonly Work[]): Promise<Updated> {
+export async function converge(place: Place, request: UpdateRequest, postponed: readonly Work[]): Promise<Updated> {
     const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
         updateOnHost(request, { postponed, hasTurn });
     const result = await inTurn(place, await attempt(false), () => attempt(true));
     if ("outs" in result) return result;
-    place.self.log.warn(`update deferred: ${result.what}; run \`pulumi up\` again afterwards`);
+    place.self.log.warn(`update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`);
     const { outs } = storeInputs({ ...request, given: withoutUnapplied(request.given, request.olds) });
     return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
 
 /** Repairs the node if necessary, prepares it, and then takes its turn. */
-async function withScheduledWork(place: Place, request: UpdateRequest): Promise<Updated> {
+export async function withScheduledWork(place: Place, request: UpdateRequest): Promise<Updated> {
     const { rollout, self } = place;
     const { run, olds, given } = request;
     const [upgrades, maintains] = [needsUpgrade(olds, given), needsMaintenance(olds, given)];
@@ -94,7 +90,7 @@ async function withScheduledWork(place: Place, request: UpdateRequest): Promise<
 
     const drift = upgrades ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
     const result = await inTurn(place, queue, () =>
-        stoppingOnFailure(place, updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift)),
+        stoppingOnFailure(request, updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift)),
     );
     if ("outs" in result) return { ...result, made };
     self.log.warn(`${upgrades ? "upgrade" : "maintenance"} deferred: ${result.what}`);
@@ -104,9 +100,9 @@ async function withScheduledWork(place: Place, request: UpdateRequest): Promise<
 }
 
 /** Even a refusal stops an upgrade or a maintenance, so that the cluster is not left half changed. */
-function stoppingOnFailure<T>({ rollout, self }: Place, running: Promise<T>): Promise<T> {
+export function stoppingOnFailure<T>({ run, olds, given }: UpdateRequest, running: Promise<T>): Promise<T> {
     return running.catch((error: unknown) => {
-        rollout.stopAt(self.nodeName);
+        run.failures.add(given, olds.clusterId, { stops: "turns", name: olds.nodeName });
         throw error;
     });
 }
@@ -115,12 +111,12 @@ type Deferred = Pick<BlockedTurn, "what">;
 
 /** If `first` is a queue, makes the attempt in the node's turn. A blocked node tries again whenever another node of this run has completed. */
 async function inTurn(
-    { rollout, self }: Place,
+    { rollout, self, stoppedBy }: Place,
     first: Updated | Deferred | TurnQueue,
     attempt: () => Promise<Updated | Deferred | TurnQueue>,
 ): Promise<Updated | Deferred> {
     const unlessStopped: typeof attempt = async () => {
-        const { failedAt = self.nodeName } = rollout;
+        const failedAt = stoppedBy() ?? self.nodeName;
         return failedAt === self.nodeName ? attempt() : { what: describeStop(failedAt) };
     };
     let result = first;

@@ -15,9 +15,8 @@ import { type Joined, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
 import { foundHalfMade, foundIn, keyToKnow } from "../found";
 import { reconcile } from "../reconcile/loop";
-import { newNode, type StoredNode } from "../reconcile/session";
+import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import type { Task } from "../reconcile/task";
 import { type Attempt, editOf, type Repaired, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn } from "./turn";
 
@@ -51,12 +50,18 @@ export async function updateOnHost(
         if (!changesOnlyStored(olds, news)) throw cause;
         logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
     };
-    const converge = async (prefetch: Prefetch): Promise<FoundOutputs | BlockedTurn | TurnQueue | undefined> => {
+    const reconcileNode = async (prefetch: Prefetch): Promise<FoundOutputs | BlockedTurn | TurnQueue | undefined> => {
         const options = { failed, prefetch, given: settingsBefore(editOf(olds, node.inputs)) };
         if (isJoining)
             return (await reconcile<AddOnHost, Joined | undefined>(node, { ...joinTask(run, options), abandon }))
                 ?.found;
-        const result = await reportingFailure(node, { ...repairTask(node, options, attempt), abandon });
+        // If a turn loses its connection and the next round cannot resume it, the turn's failure is the one to report.
+        const failures: unknown[] = [];
+        const task = { ...repairTask(node, options, attempt, (error) => failures.push(error)), abandon };
+        const result = await reconcile<RepairPlan, Repaired | undefined>(node, task).catch((error: unknown) => {
+            throw failures.at(-1) ?? error;
+        });
+        if (result !== undefined && "what" in result && failures.length > 0) throw failures.at(-1);
         if (result === undefined || !("renamed" in result)) return result;
         const renamed = { ...node, state: result.renamed };
         return (
@@ -66,7 +71,7 @@ export async function updateOnHost(
         ).found;
     };
     const found = await run.inFlight
-        .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, converge))
+        .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, reconcileNode))
         .catch(ifStillUnreachable(olds, abandon))
         .catch((error: unknown) => {
             // With any other status, the state already calls for another update. A failed turn must also go first then.
@@ -76,24 +81,6 @@ export async function updateOnHost(
     if (found === undefined) return storeInputs(request);
     if (!("status" in found)) return found;
     return { outs: outputsOf(given, { ...found, origin: found.origin ?? olds.origin }), made: found.origin };
-}
-
-/** If a turn loses its connection and the next round cannot resume it, the turn's failure is reported, and not that the node merely waits. */
-async function reportingFailure(
-    node: StoredNode,
-    task: Task<RepairPlan, Repaired | undefined>,
-): Promise<Repaired | undefined> {
-    const failures: unknown[] = [];
-    const apply: typeof task.apply = (round) =>
-        task.apply(round).catch((error: unknown) => {
-            if (round.plan.kind === "repair" && (round.plan.isVoluntary || round.plan.resumes)) failures.push(error);
-            throw error;
-        });
-    const result = await reconcile(node, { ...task, apply }).catch((error: unknown) => {
-        throw failures.at(-1) ?? error;
-    });
-    if (result !== undefined && "what" in result && failures.length > 0) throw failures.at(-1);
-    return result;
 }
 
 /** Stores the inputs without contacting the host or the cluster. */

@@ -41,7 +41,12 @@ export interface Attempt {
     readonly hasTurn: boolean;
 }
 
-export function repairTask(node: StoredNode, options: JoinOptions, attempt: Attempt): Task<RepairPlan, Repaired> {
+export function repairTask(
+    node: StoredNode,
+    options: JoinOptions,
+    attempt: Attempt,
+    onFailedTurn: (error: unknown) => void,
+): Task<RepairPlan, Repaired> {
     const { run, state: olds } = node;
     const queue = ({ plan, ...round }: Round<RepairPlan>): TurnQueue | undefined =>
         plan.kind === "repair" && plan.isVoluntary && !attempt.hasTurn && !node.progress.begun
@@ -66,7 +71,14 @@ export function repairTask(node: StoredNode, options: JoinOptions, attempt: Atte
             if (plan.kind === "blocked") return plan;
             if (plan.kind === "finish") return addUnder(options, { ...round, plan });
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
-            if (plan.kind === "repair") return queue({ ...round, plan }) ?? applyTurn({ ...round, plan });
+            if (plan.kind === "repair") {
+                try {
+                    return queue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
+                } catch (error) {
+                    if (plan.isVoluntary || plan.resumes) onFailedTurn(error);
+                    throw error;
+                }
+            }
             await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const why = round.facts.unreachable ?? UNREACHABLE;
             round.session.log.warn(`${why}; its settings are stored, and the drift remains`);

@@ -12,7 +12,7 @@ import type { HostFacts } from "../../model/host";
 import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
 import type { FoundOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
-import type { Rollout, TurnQueue } from "../../run/rollout";
+import type { TurnQueue } from "../../run/rollout";
 import type { HostOperation } from "../../stages/operation";
 import { withAddedDrift } from "../../state/outputs";
 import { finishOperation } from "../found";
@@ -76,21 +76,23 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
         facts,
         plan,
     } = round;
-    const rollout = run.rolloutOf(facts.cluster.helper.clusterId);
+    const { clusterId } = facts.cluster.helper;
     const operation = turnOperationOf(round);
     const { progress, nodeName } = operation;
     // The helper's own k0s may restart meanwhile.
     Object.assign(progress, { begun: true, isResumable: true });
     // Another node may fail while this one waits for a slot of its pool.
-    node.recheck = () => (plan.isVoluntary ? refuseAfterStop(rollout, nodeName) : undefined);
+    node.recheck = () =>
+        plan.isVoluntary ? refuseAfterStop(run.failures.stoppedBy(clusterId, "turns"), nodeName) : undefined;
     try {
         await updateNode(operation, plan);
     } catch (error) {
         const isDisruptive = disrupts(withoutRepairs(plan.sequence), "runtime");
-        if (isDisruptive && progress.hostChanged && !isConnectionLost(error)) rollout.stopAt(nodeName);
+        if (isDisruptive && progress.hostChanged && !isConnectionLost(error))
+            run.failures.add(facts.inputs, clusterId, { stops: "turns", name: nodeName });
         throw error;
     }
-    if (progress.isProven === true && plan.isVoluntary) rollout.noteProven(queueOf(round));
+    if (progress.isProven === true && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
     // Another round would find the upgrade or the maintenance done, and defer the node.
     progress.isResumable = !hasScheduledWork(plan);
     const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };
@@ -99,7 +101,7 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     return [abandoned ?? [], plan.staysOpen ? INTERRUPTED_MAINTENANCE : []].flat().reduce(withAddedDrift, found);
 }
 
-function refuseAfterStop({ failedAt }: Rollout, nodeName: string): Refusal | undefined {
+function refuseAfterStop(failedAt: string | undefined, nodeName: string): Refusal | undefined {
     if (failedAt === undefined || failedAt === nodeName) return undefined;
     const advice = `Fix the error of ${failedAt} or revert the change, then run \`pulumi up\` again.`;
     return { ...refuse(describeStop(failedAt), []), stage: "waiting for its turn", advice };

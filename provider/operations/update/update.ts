@@ -14,7 +14,15 @@ import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { needsMaintenance } from "../../state/pending-maintenance";
 import { briefSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
-import { needsUpgrade, reportVersion, updateInRollout } from "./in-rollout";
+import {
+    converge,
+    needsUpgrade,
+    ONLY_REPAIR,
+    placeOf,
+    reportVersion,
+    stoppingOnFailure,
+    withScheduledWork,
+} from "./in-rollout";
 import { changesOnlyStored, storeInputs, type Updated } from "./on-host";
 
 /** Finishes an interrupted join, repairs drift, applies changed inputs and upgrades. It plans afresh, so stale drift changes nothing. */
@@ -23,9 +31,16 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     await requireSameCluster(olds, inputs);
     const upgrades = needsUpgrade(olds, given);
     if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
-    const takesTurn = upgrades || needsMaintenance(olds, given);
-    const apply = !takesTurn && onlyStores(olds, inputs) ? storeInputs : updateInRollout;
-    const updated = await apply({ run, id, olds, given });
+    const request = { run, id, olds, given };
+    const place = placeOf(request);
+    const { rollout, self } = place;
+    let updated: Updated;
+    // An interrupted join is ordered with the other joins instead.
+    if (olds.status === "joining") updated = await converge(place, request, ONLY_REPAIR);
+    else if (upgrades || needsMaintenance(olds, given))
+        updated = await rollout.participate(self, () => stoppingOnFailure(request, withScheduledWork(place, request)));
+    else if (onlyStores(olds, inputs)) updated = storeInputs(request);
+    else updated = await rollout.participate(self, () => converge(place, request, ["upgrade"]));
     return { ...updated, outs: withUnappliedSecret(reportVersion(updated.outs), given) };
 }
 
