@@ -10,6 +10,7 @@ import type { NodeKind } from "../../../provider/model/inputs";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
 import { root } from "../support/root";
+import { LocalStorage } from "./local-storage";
 import type { Edit } from "./planted-faults";
 
 const PROVIDER = join(root, "dist", "provider") + sep;
@@ -23,6 +24,8 @@ type Loaded = (...given: readonly unknown[]) => void;
 type Callback = (...args: readonly unknown[]) => void;
 
 const compiled = new Map<string, Loaded>();
+/** Every run loads the provider again, and resolving its imports would take longer than running its modules. */
+const resolved = new Map<string, string>();
 
 /**
  * The provider as a process of its own has it: its modules share nothing with those of another one, as no two runs of `pulumi up` do, and
@@ -106,9 +109,14 @@ export class ProviderProcess {
         const real = createRequire(path);
         return (id) => {
             if (id === "node:timers/promises") return { setTimeout: this.sleep };
+            if (id === "node:async_hooks") return { AsyncLocalStorage: LocalStorage };
             if (id === "ssh2") return this.suspendable(real(id) as typeof Ssh2);
-            const found = real.resolve(id);
-            return found.startsWith(PROVIDER) && found.endsWith(".js") ? this.moduleAt(found) : (real(id) as unknown);
+            const key = `${path} ${id}`;
+            const found = resolved.get(key) ?? real.resolve(id);
+            resolved.set(key, found);
+            return found.startsWith(PROVIDER) && found.endsWith(".js")
+                ? this.moduleAt(found)
+                : (real(found) as unknown);
         };
     }
 

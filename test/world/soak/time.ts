@@ -3,6 +3,8 @@ import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import { performance as realPerformance } from "node:perf_hooks";
 import { install } from "@sinonjs/fake-timers";
+import { useSshTransport } from "../sim/servers/in-memory";
+import { Link } from "../sim/servers/in-memory/link";
 
 /** What this process has open while it waits for nothing but time. Anything else, such as a thread that reads a file, will answer. */
 const WAITING = /^(TCP|Pipe|TTY|Timeout|Tick|Process|Signal|HTTP2)/i;
@@ -13,9 +15,10 @@ const DAYS_AGO = 30;
 
 /**
  * From now on time passes at once whenever this process has nothing else to do: a wait of minutes takes no time, and a busy machine
- * makes nothing late. Everything that takes part must run in this process.
+ * makes nothing late. Everything that takes part must run in this process, so SSH needs no wire either.
  */
 export function hurryTime(): void {
+    useSshTransport("memory");
     const { nodeTiming } = realPerformance;
     // grpc-js does not ask for it, and an answer in two parts waits 40 ms for the other end's kernel.
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));
@@ -27,7 +30,7 @@ export function hurryTime(): void {
     let heard = 0;
     let silentTurns = 0;
     const look = (): void => {
-        const { events } = nodeTiming.uvMetricsInfo;
+        const events = nodeTiming.uvMetricsInfo.events + Link.deliveries;
         silentTurns = events === heard ? silentTurns + 1 : 0;
         heard = events;
         if (

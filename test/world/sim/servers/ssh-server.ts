@@ -1,68 +1,52 @@
 import type { Duplex } from "node:stream";
-import { timingSafeEqual } from "node:crypto";
-import { type AuthContext, type Connection, type ParsedKey, Server, type ServerChannel, utils } from "ssh2";
+import { type ParsedKey, utils } from "ssh2";
 import { type DecodedCommand, decodeCommand, decodeProgram, encodeResult } from "./wire";
 import type { SimHost } from "../model/host";
 import { runProgram } from "../programs";
 import { isUnguarded } from "../programs/guard";
-import { serveForwards } from "./forwarding";
+import { forwardFrom } from "./forwarding";
+import { type Channel, serveSsh, type Sshd } from "./sshd";
 
 const WRONG_PASSWORD = "Sorry, try again.\n";
 
 /** sshd of one simulated host: commands of the provider's vocabulary, and port forwarding. */
 export class SshServer {
-    private readonly server: Server;
-    private readonly connections = new Set<Connection>();
+    private readonly sshd: Sshd;
+    private readonly streams = new Set<Duplex>();
 
+    /** `user`: the only user who may log in. By default, any user with the key may. */
     constructor(
         private readonly host: SimHost,
-        private readonly userKey: ParsedKey,
-        /** The only one who is let in; undefined: anybody with the key. */
-        private readonly user?: string,
+        userKey: ParsedKey,
+        user?: string,
     ) {
-        this.server = new Server({ hostKeys: [host.hostKey] }, (connection) => this.serve(connection));
+        this.sshd = {
+            hostKey: parseKey(host.hostKey),
+            userKey,
+            admits: (name) => user === undefined || name === user,
+            forward: forwardFrom(host.world, host),
+            exec: (line, accept, reject) => {
+                host.commandLines.push(line);
+                const decoded = decodeCommand(line);
+                if (decoded !== undefined) return this.execute(accept(), decoded);
+                host.world.events.add("problem", `unknown command: ${line}`, { host: host.name });
+                reject();
+            },
+        };
     }
 
     accept(stream: Duplex): void {
-        stream.on("error", () => undefined);
-        this.server.injectSocket(stream as never);
+        this.streams.add(stream);
+        stream.once("close", () => this.streams.delete(stream));
+        serveSsh(stream, this.sshd);
     }
 
     /** All its connections break. */
     disconnect(): void {
-        for (const connection of this.connections) {
-            (connection as unknown as { _sock: Duplex })._sock.destroy();
-            connection.end();
-        }
+        for (const stream of this.streams) stream.destroy();
     }
 
-    private serve(connection: Connection): void {
-        this.connections.add(connection);
-        connection.on("close", () => this.connections.delete(connection));
-        connection.on("error", () => undefined);
-        connection.on("authentication", (context) => this.authenticate(context));
-        connection.on("session", (accept) => {
-            const session = accept();
-            session.on("exec", (acceptExec, reject, { command }) => {
-                this.host.commandLines.push(command);
-                const decoded = decodeCommand(command);
-                if (decoded === undefined) {
-                    this.host.world.events.add("problem", `unknown command: ${command}`, { host: this.host.name });
-                    return reject();
-                }
-                this.execute(acceptExec(), decoded);
-            });
-            session.on("signal", (acceptSignal) => (acceptSignal as (() => void) | undefined)?.());
-        });
-        serveForwards(connection, this.host.world, this.host);
-    }
-
-    private authenticate(context: AuthContext): void {
-        if (this.user !== undefined && context.username !== this.user) return context.reject(["publickey"]);
-        authenticate(context, this.userKey);
-    }
-
-    private execute(channel: ServerChannel, command: DecodedCommand): void {
+    private execute(channel: Channel, command: DecodedCommand): void {
         channel.on("error", () => undefined);
         const input = new Input(channel);
         this.become(channel, input, command)
@@ -74,7 +58,7 @@ export class SshServer {
     }
 
     /** sudo, where the host wants a password for it. */
-    private async become(channel: ServerChannel, input: Input, { access, prompt }: DecodedCommand): Promise<boolean> {
+    private async become(channel: Channel, input: Input, { access, prompt }: DecodedCommand): Promise<boolean> {
         const wanted = this.host.options.sudoPassword;
         if (access === "root" || wanted === undefined) return true;
         if (access === "sudo") {
@@ -91,7 +75,7 @@ export class SshServer {
         return false;
     }
 
-    private async run(channel: ServerChannel, input: Input, { task, ready }: DecodedCommand): Promise<void> {
+    private async run(channel: Channel, input: Input, { task, ready }: DecodedCommand): Promise<void> {
         const { host } = this;
         if (ready !== undefined) channel.write(`${ready}\n`);
         if (task.kind === "program") {
@@ -133,7 +117,7 @@ class Input {
     private ended = false;
     private waiting: (() => void)[] = [];
 
-    constructor(channel: ServerChannel) {
+    constructor(channel: Channel) {
         channel.on("data", (chunk: Buffer) => this.wake(() => (this.buffer = Buffer.concat([this.buffer, chunk]))));
         channel.on("end", () => this.wake(() => (this.ended = true)));
         channel.on("close", () => this.wake(() => (this.ended = true)));
@@ -164,26 +148,9 @@ class Input {
     }
 }
 
-function exit(channel: ServerChannel, code: number): void {
+function exit(channel: Channel, code: number): void {
     channel.exit(code);
     channel.end();
-}
-
-/** Whoever has the simulation's key is let in, under any name. */
-export function authenticate(context: AuthContext, key: ParsedKey): void {
-    if (context.method !== "publickey") return context.reject(["publickey"]);
-    const known = key.getPublicSSH();
-    const same = context.key.data.length === known.length && timingSafeEqual(context.key.data, known);
-    if (!same || context.key.algo !== key.type) return context.reject(["publickey"]);
-    if (context.signature !== undefined && context.blob !== undefined) {
-        if (!isTrue(key.verify(context.blob, context.signature, context.hashAlgo))) return context.reject();
-    }
-    context.accept();
-}
-
-/** ssh2 answers an error instead of false for a signature it cannot read. */
-function isTrue(verdict: unknown): boolean {
-    return verdict === true;
 }
 
 export function parseKey(text: string): ParsedKey {

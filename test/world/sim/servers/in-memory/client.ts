@@ -1,0 +1,116 @@
+import { Client, type ClientCallback, type ClientChannel, type ConnectConfig, type ParsedKey } from "ssh2";
+import { CONNECT_FAILED, isAuthorized, type Opening, type Sshd } from "../sshd";
+import { MemoryChannel } from "./channel";
+
+/** The part of the provider's configuration that matters without the wire. */
+interface Config {
+    readonly algorithms: { readonly serverHostKey: readonly string[] };
+    readonly hostVerifier: (key: Buffer) => boolean;
+    readonly authHandler: readonly { readonly username: string; readonly key?: ParsedKey }[];
+    readonly keepaliveInterval: number;
+    readonly keepaliveCountMax: number;
+}
+
+type Opened = (error: Error | undefined, channel?: ClientChannel) => void;
+
+/** On a `MemoryChannel`, calls the simulated sshd directly and fails with ssh2's errors. On any other stream, it is ssh2's client. */
+export class MemoryClient extends Client {
+    private stream: MemoryChannel | undefined;
+    private readonly pending = new Set<Opened>();
+
+    override connect(config: ConnectConfig): this {
+        const { sock: stream } = config;
+        if (!(stream instanceof MemoryChannel)) return super.connect(config);
+        this.stream = stream;
+        stream.on("error", (error) => this.emit("error", Object.assign(error, { level: "client-socket" })));
+        stream.resume().once("close", () => {
+            this.emit("close");
+            for (const done of this.pending) done(new Error("No response from server"));
+        });
+        ask(stream, (sshd) => stream.peer.send(() => this.logIn(stream, sshd, config as unknown as Config)));
+        return this;
+    }
+
+    override exec(line: string, ...rest: readonly unknown[]): this {
+        if (this.stream === undefined) return super.exec(line, ...(rest as [ClientCallback]));
+        return this.open(this.stream, rest.at(-1) as Opened, (sshd, opening) => {
+            if (sshd.exec === undefined) opening.refuse(CONNECT_FAILED, "");
+            else sshd.exec(line, opening.accept, () => opening.fail(new Error("Unable to exec")));
+        });
+    }
+
+    override forwardOut(from: string, fromPort: number, address: string, port: number, done?: ClientCallback): this {
+        if (this.stream === undefined) return super.forwardOut(from, fromPort, address, port, done);
+        return this.open(this.stream, done as Opened, (sshd, opening) => sshd.forward(address, port, opening));
+    }
+
+    override end(): this {
+        const { stream } = this;
+        if (stream === undefined) return super.end();
+        stream.send(() => stream.peer.destroy());
+        if (stream.writable) stream.end();
+        return this;
+    }
+
+    private logIn(stream: MemoryChannel, sshd: Sshd, config: Config): void {
+        const { hostKey } = sshd;
+        if (!config.algorithms.serverHostKey.includes(hostKey.type))
+            return this.fail("handshake", "Handshake failed: no matching host key format");
+        if (!config.hostVerifier(hostKey.getPublicSSH()))
+            return this.fail("handshake", "Host denied (verification failed)");
+        if (!config.authHandler.some(({ username, key }) => key && isAuthorized(sshd, username, key.getPublicSSH())))
+            return this.fail("client-authentication", "All configured authentication methods failed");
+        this.keepAlive(stream, config);
+        this.emit("ready");
+    }
+
+    private keepAlive(stream: MemoryChannel, { keepaliveInterval, keepaliveCountMax }: Config): void {
+        let unanswered = 0;
+        const timer = setInterval(() => {
+            unanswered += 1;
+            if (unanswered <= keepaliveCountMax) return stream.send(() => stream.peer.send(() => (unanswered = 0)));
+            clearInterval(timer);
+            this.fail("client-timeout", "Keepalive timeout");
+        }, keepaliveInterval);
+        stream.once("close", () => clearInterval(timer));
+    }
+
+    private fail(level: string, message: string): void {
+        this.emit("error", Object.assign(new Error(message), { level }));
+        this.stream?.destroy();
+    }
+
+    private open(stream: MemoryChannel, done: Opened, request: (sshd: Sshd, opening: Reply) => void): this {
+        if (!stream.writable) throw new Error("Not connected");
+        this.pending.add(done);
+        const reply: Opened = (...result) =>
+            stream.peer.send(() => {
+                this.pending.delete(done);
+                done(...result);
+            });
+        ask(stream, (sshd) =>
+            request(sshd, {
+                accept() {
+                    const channel = new MemoryChannel(stream);
+                    reply(undefined, channel as unknown as ClientChannel);
+                    return channel.peer;
+                },
+                refuse: (reason, text) =>
+                    reply(Object.assign(new Error(`(SSH) Channel open failure: ${text}`), { reason })),
+                fail: reply,
+            }),
+        );
+        return this;
+    }
+}
+
+interface Reply extends Opening {
+    readonly fail: (error: Error) => void;
+}
+
+/** A service other than sshd never responds. */
+function ask(stream: MemoryChannel, request: (sshd: Sshd) => void): void {
+    stream.send(() => {
+        if (stream.peer.sshd !== undefined) request(stream.peer.sshd);
+    });
+}

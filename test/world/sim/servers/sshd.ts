@@ -1,0 +1,89 @@
+import type { Duplex, Writable } from "node:stream";
+import { type AuthContext, type Connection, type ParsedKey, Server } from "ssh2";
+import { MemoryChannel } from "./in-memory/channel";
+
+/** RFC 4254 5.1. */
+export const PROHIBITED = 1;
+export const CONNECT_FAILED = 2;
+
+/** The server's end of a channel. */
+export interface Channel extends Duplex {
+    readonly stderr: Writable;
+    exit(code: number): void;
+}
+
+/** A client's request for a channel. */
+export interface Opening {
+    readonly accept: () => Channel;
+    readonly refuse: (reason: number, text: string) => void;
+}
+
+/** The behaviour of a simulated SSH server, which is the same on the wire and in memory. */
+export interface Sshd {
+    readonly hostKey: ParsedKey;
+    readonly userKey: ParsedKey;
+    readonly admits: (user: string) => boolean;
+    readonly forward: (address: string, port: number, opening: Opening) => void;
+    readonly exec?: (line: string, accept: () => Channel, reject: () => void) => void;
+}
+
+export function serveSsh(stream: Duplex, sshd: Sshd): void {
+    stream.on("error", () => undefined);
+    if (stream instanceof MemoryChannel) {
+        stream.resume().sshd = sshd;
+        return;
+    }
+    const server = new Server({ hostKeys: [{ key: sshd.hostKey }] }, (connection) => serveWire(connection, sshd));
+    server.injectSocket(stream as never);
+}
+
+export function isAuthorized({ admits, userKey }: Sshd, user: string, publicKey: Buffer): boolean {
+    return admits(user) && publicKey.equals(userKey.getPublicSSH());
+}
+
+function serveWire(connection: Connection, sshd: Sshd): void {
+    const { exec, forward } = sshd;
+    const refuse = explained(connection);
+    connection.on("error", () => undefined);
+    connection.on("authentication", (context) => authenticate(context, sshd));
+    connection.on("tcpip", (accept, reject, { destIP, destPort }) =>
+        forward(destIP, destPort, { accept, refuse: (reason, text) => refuse(reject, reason, text) }),
+    );
+    if (exec === undefined) return;
+    connection.on("session", (acceptSession) => {
+        const session = acceptSession();
+        session.on("exec", (accept, reject, { command }) => exec(command, accept, reject));
+        session.on("signal", (accept) => (accept as (() => void) | undefined)?.());
+    });
+}
+
+function authenticate(context: AuthContext, sshd: Sshd): void {
+    if (context.method !== "publickey" || !isAuthorized(sshd, context.username, context.key.data))
+        return context.reject(["publickey"]);
+    if (context.signature !== undefined && context.blob !== undefined) {
+        // ssh2 returns an error instead of false for a signature that it cannot read.
+        const verdict: unknown = sshd.userKey.verify(context.blob, context.signature, context.hashAlgo);
+        if (verdict !== true) return context.reject();
+    }
+    context.accept();
+}
+
+interface Protocol {
+    channelOpenFail(sender: number, reason: number, text: string): void;
+}
+
+/**
+ * ssh2's server refuses a channel without a word, and always for one reason. OpenSSH says why: with `CONNECT_FAILED` the text of the error, and
+ * "open failed" where it may not forward (serverloop.c, channels.c).
+ */
+function explained(connection: Connection): (reject: () => void, reason: number, text: string) => void {
+    const protocol = (connection as unknown as { readonly _protocol: Protocol })._protocol;
+    const send = protocol.channelOpenFail.bind(protocol);
+    let said: readonly [reason: number, text: string] | undefined;
+    protocol.channelOpenFail = (sender, code, text) => send(sender, ...(said ?? ([code, text] as const)));
+    return (reject, reason, text) => {
+        said = [reason, text];
+        reject();
+        said = undefined;
+    };
+}

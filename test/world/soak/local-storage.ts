@@ -1,0 +1,21 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+
+const shared = new AsyncLocalStorage<ReadonlyMap<object, unknown>>();
+
+/**
+ * `AsyncLocalStorage` for simulated provider processes. Node.js 20 keeps each instance for ever and visits all of them for every
+ * promise, so each run would slow down all later ones.
+ */
+export class LocalStorage<T> {
+    getStore(): T | undefined {
+        return shared.getStore()?.get(this) as T | undefined;
+    }
+
+    run<R>(store: T | undefined, action: () => R): R {
+        return shared.run(new Map(shared.getStore()).set(this, store), action);
+    }
+
+    exit<R>(action: () => R): R {
+        return this.run(undefined, action);
+    }
+}
