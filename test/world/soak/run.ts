@@ -1,9 +1,10 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|rollouts|slips|incidents|restore] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|rollouts|slips|incidents|restore|operator] [--eras A,B,C]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { combinedEdits } from "./combined-edits";
 import { EditLife } from "./edits";
 import { EDITS_WITH_INCIDENTS } from "./incident-catalogue";
+import { operatorLife } from "./operator/life";
 import { runPlanted } from "./planted";
 import { rolloutLife } from "./rollouts";
 import { hurryTime } from "./time";
@@ -29,6 +30,7 @@ const MODES = new Map<string, Live>([
     ["pairs", combinedEdits],
     ["bootstrap", bootstrapLife],
     ["restore", restoreLife],
+    ["operator", operatorLife],
     ["rollouts", rolloutLife],
     ["upgrades", (lot, lives) => UpgradeLife.live(lot, lives)],
     ["slips", (lot, lives) => SlipLife.live(lot, lives)],

@@ -26,24 +26,28 @@ export function workersOf({ pools = {} }: SceneProgram): string[] {
     return Object.values(pools).flatMap(namesIn);
 }
 
+export function hostsOf(program: SceneProgram): string[] {
+    return [...namesIn(program.cp), ...workersOf(program)];
+}
+
 export function registerProgram(sim: Simulation, stack: Stack, program: SceneProgram): Promise<Registrations> {
     const { cp, pools = {}, all, plane, args, per } = program;
     const entryOf = (name: string): string | { host: string } => {
         const host = sim.find(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
     };
-    const hostsOf = (hosts: string): Record<string, string | { host: string }> =>
+    const keyed = (hosts: string): Record<string, string | { host: string }> =>
         Object.fromEntries(namesIn(hosts).map((name) => [`n${hosts.split(" ").indexOf(name) + 1}`, entryOf(name)]));
     return register(stack.name, () => {
         const connection = { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } };
         const shared = { connection, ...all };
-        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(cp), ...plane });
+        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: keyed(cp), ...plane });
         const workerPools = Object.entries(pools).map(
             ([name, hosts]) =>
                 new MkeWorkerPool(name, {
                     ...shared,
                     cluster: controlPlane.cluster,
-                    hosts: hostsOf(hosts),
+                    hosts: keyed(hosts),
                     ...args?.[name],
                 }),
         );

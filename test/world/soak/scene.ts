@@ -33,6 +33,8 @@ export class Scene {
     log: string[] = [];
     /** The steps of the latest command. */
     outcomes: readonly Outcome[] = [];
+    /** As `retarget` last set them. */
+    targets = "";
     private address = ADDRESS;
     private readonly listeners = new Set<(event: SimEvent) => void>();
 
@@ -153,6 +155,7 @@ export class Scene {
 
     /** Sets the targets of the balancer at `ADDRESS`. */
     retarget(names: string): void {
+        this.targets = names;
         const { network } = this.sim.world;
         const hosts = namesIn(names).map((name) => this.sim.find(name));
         const group = network.targetGroups.get(ADDRESS);

@@ -1,0 +1,252 @@
+/** A hurried operator changes a busy cluster: interrupts, retries without reading, reverts, and pastes the commands that errors quote. */
+import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
+import { Dice } from "../dice";
+import type { LifeReport, Lives, Lot } from "../life";
+import { HOOKS, isReset, Scene, type SceneStart } from "../scene";
+import { hostsOf, namesIn, type SceneProgram, workersOf } from "../scene-program";
+import { claimsOn, OperatorJudge } from "./judge";
+import { applicationsFor, MANAGED, REQUESTS, zoneOf } from "./requests";
+import { MOMENTS, SETBACKS } from "./setbacks";
+
+/** Enough for the pod garbage collector and the slowest application. */
+const SETTLE_SECONDS = 120;
+/** A killed run's longest lock expires in this time. */
+const LOCK_SECONDS = 960;
+const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
+
+interface Report extends LifeReport {
+    readonly violations: string[];
+    readonly trace: string[];
+    readonly struck: string[];
+    readonly held: string[];
+}
+
+export async function operatorLife({ seed, without = new Set() }: Lot, lives: Lives): Promise<LifeReport> {
+    const dice = new Dice(seed, without);
+    // Applications run on workers, so their requests count twice.
+    const request = dice.pick([...REQUESTS, ...REQUESTS.filter(({ changesControllers }) => !changesControllers)]);
+    const start = {
+        cp: request.changesControllers ? "c1 c2 c3" : "c1",
+        pools: { blue: dice.pick(["w1 w2", "w1 w2", "w1 w2 w3"]) },
+        balancer: dice.pick(["nlb", "nlb", "spread"] as const),
+        plane: { hooks: HOOKS },
+        all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
+    } satisfies SceneStart;
+    const trace = [`${request.title}: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`];
+    const report: Report = { violations: [], trace, struck: [request.title], held: [], acts: 0 };
+    await Scene.use(seed, start, (scene) =>
+        new Operator(scene, start, dice, { report, lives }).work({ ...start, ...request.change(start) }),
+    ).catch((error: unknown) => report.violations.push(String(error)));
+    return { ...report, acts: dice.acts };
+}
+
+class Operator {
+    private readonly judge: OperatorJudge;
+    private readonly managed = new Set<string>();
+    /** The overrides that are exported in the operator's shell. */
+    private env: Record<string, string> = {};
+    /** Of the latest run. */
+    private errors = "";
+    private readonly repairs = new Map<string, () => void>();
+    private interruptions = 0;
+    private locksExpireAt = 0;
+
+    constructor(
+        private readonly scene: Scene,
+        private readonly start: SceneProgram,
+        private readonly dice: Dice,
+        private readonly results: { readonly report: Report; readonly lives: Lives },
+    ) {
+        this.judge = new OperatorJudge(scene, start, results.report.violations);
+        for (const name of hostsOf(start)) this.managed.add(name);
+    }
+
+    async work(goal: SceneProgram): Promise<void> {
+        const { dice, judge } = this;
+        judge.program = goal;
+        this.deployApplications();
+        if (dice.act(0.2)) this.startAutoscaler();
+        const afterFirstRun = dice.act(0.65) ? this.planSetback(goal) : undefined;
+        let hasSucceeded = await this.up(dice.act(afterFirstRun && !judge.strike ? 0.8 : 0.45));
+        afterFirstRun?.();
+        const isHarmless =
+            afterFirstRun === undefined &&
+            this.interruptions === 0 &&
+            !(this.risksVolume() && hostsOf(goal).includes("w4"));
+        judge.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
+        for (let round = 0; round < 2 && !hasSucceeded && judge.violations.length === 0; round += 1)
+            if (dice.act(round === 0 ? 1 : 0.4)) hasSucceeded = await this.react();
+        if (judge.violations.length === 0 && (!hasSucceeded || judge.strike)) await this.converge();
+        if (judge.violations.length > 0) return;
+        if (afterFirstRun === undefined) judge.checkAvailability();
+        judge.atEnd(this.managed);
+    }
+
+    private deployApplications(): void {
+        const { scene, dice, start } = this;
+        for (const { name } of scene.sim.hosts)
+            scene.apps.label(name, { [ZONE]: zoneOf(name), ...(name.startsWith("w") && MANAGED) });
+        for (const [at, options] of applicationsFor(workersOf(start).length).entries())
+            if (dice.act(at < 2 ? 1 : 0.35)) scene.apps.add(options);
+        this.note(scene.apps.all.map(({ title, nodes }) => `${title} on ${nodes.join(" ")}`).join(", "));
+        // As the local volume provisioner's cleanup controller does.
+        scene.on((event) => {
+            for (const app of isReset(event) ? scene.apps.all : [])
+                for (const claim of claimsOn(app, event.host ?? ""))
+                    scene.sim.world.clock.after(30, () => app.deleteClaim(claim));
+        });
+    }
+
+    private startAutoscaler(): void {
+        const { sim } = this.scene;
+        this.count("an autoscaler runs");
+        for (let at = 0; at < 5; at += 1) {
+            sim.world.clock.after(at * 60, () => launchUnmanaged(sim, `auto${at}`));
+            sim.world.clock.after(at * 60 + 70, () => terminateUnmanaged(sim, `auto${at}`));
+        }
+    }
+
+    /** Returns a function that strikes now, unless the setback has already begun. */
+    private planSetback(goal: SceneProgram): () => void {
+        const { scene, dice, judge, start } = this;
+        const added = hostsOf(goal).filter((name) => !hostsOf(start).includes(name));
+        const removed = hostsOf(start).filter((name) => !hostsOf(goal).includes(name));
+        const rebooted = goal.plane?.maintenance ? namesIn(goal.cp) : workersOf(goal);
+        const old = removed.length > 0 ? removed : rebooted;
+        const isWorker = (name: string): boolean => name.startsWith("w");
+        const hosts = {
+            "new nodes": added,
+            "new workers": added.filter(isWorker),
+            "new controllers": added.filter((name) => !isWorker(name)),
+            "old nodes": old,
+            "old workers": old.filter(isWorker),
+        };
+        const setback = dice.pick(SETBACKS.filter(({ strikes }) => hosts[strikes].length > 0));
+        const candidates = hosts[setback.strikes];
+        // Several dead controllers would cost the quorum, whatever the provider does.
+        const mayStrikeAll = setback.disables !== true || candidates.every(isWorker);
+        const victims = mayStrikeAll && dice.chance(0.6) ? candidates : [dice.pick(candidates)];
+        const when = setback.mayBeLate ? dice.pick(["before", "during", "between", "between"]) : "before";
+        const strike = (): void => {
+            if (this.repairs.size > 0) return;
+            this.count(setback.title, ` on ${victims.join(" ")}`);
+            judge.strike = { setback, victims, at: when === "before" ? undefined : scene.sim.now };
+            for (const name of victims) this.repairs.set(name, setback.cause(scene, name));
+        };
+        if (when === "before") strike();
+        if (when === "during") this.atSomeMoment(strike);
+        return strike;
+    }
+
+    /** Returns a function that calls the action off. */
+    private atSomeMoment(action: (moment: string) => void): () => void {
+        const [moment, matches] = this.dice.pick(Object.entries(MOMENTS));
+        const delay = this.dice.pick([0, 0.5, 3, 20]);
+        let callOff = this.scene.once(matches, () => {
+            const timer = this.scene.sim.world.clock.after(delay, () => action(`${delay} s after ${moment}`));
+            callOff = () => timer.cancel();
+        });
+        return () => callOff();
+    }
+
+    private async react(): Promise<boolean> {
+        const { scene, dice, judge, start } = this;
+        await scene.wait(dice.pick([10, SETTLE_SECONDS, SETTLE_SECONDS]));
+        const reaction = dice.pick(["retry", "revert", "advice"]);
+        if (reaction === "revert" && judge.program !== start) {
+            this.count("a revert");
+            judge.program = start;
+            await scene.refresh();
+        }
+        if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        const isOverridden = reaction === "advice" && this.exportOverrides();
+        const advised = this.errors.match(OVERRIDE)?.join();
+        const hasSucceeded = await this.up(dice.chance(0.15));
+        judge.require(
+            !isOverridden || this.errors.match(OVERRIDE)?.join() !== advised,
+            `advice: ${advised} was followed, and is advised again`,
+        );
+        return hasSucceeded;
+    }
+
+    /** Returns whether the latest errors advise anything new. */
+    private exportOverrides(): boolean {
+        const before = JSON.stringify(this.env);
+        for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
+            this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
+            this.results.report.held.push(variable);
+        }
+        return JSON.stringify(this.env) !== before;
+    }
+
+    /** Removes the cause. Only a local volume may still need an override. */
+    private async converge(): Promise<void> {
+        const { scene, judge } = this;
+        const givenUp = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
+        for (const [name, repair] of this.repairs) {
+            const host = scene.sim.find(name);
+            // A machine that was declared dead and removed must not return with its disk.
+            if (givenUp.includes(host.address) && !scene.node(name)) host.wipe();
+            else repair();
+        }
+        this.note("every cause is removed");
+        judge.strike = undefined;
+        this.env = {};
+        await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
+        for (let failures = 0; failures < 2;) {
+            if (await this.up(false)) return;
+            if (!this.risksVolume() || !this.exportOverrides()) failures += 1;
+            if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        }
+        judge.require(false, "stuck: two runs failed after every cause was removed");
+    }
+
+    /** A local volume is on a host that the program no longer lists. */
+    private risksVolume(): boolean {
+        const leaving = [...this.managed].filter((name) => !hostsOf(this.judge.program).includes(name));
+        return this.scene.apps.all.some((app) => leaving.some((name) => claimsOn(app, name).length > 0));
+    }
+
+    private planInterruption(): () => void {
+        const { scene } = this;
+        const isKill = this.dice.chance(0.5);
+        return this.atSomeMoment((moment) => {
+            this.count(isKill ? "a kill" : "Ctrl-C", `, ${moment}`);
+            this.interruptions += 1;
+            if (!isKill) return scene.cancel();
+            this.locksExpireAt = scene.sim.now + LOCK_SECONDS;
+            scene.kill();
+        });
+    }
+
+    /** Returns whether the run exited 0. */
+    private async up(interrupts: boolean): Promise<boolean> {
+        const { scene, judge, env } = this;
+        this.note([...Object.entries(env).map((entry) => entry.join("=")), "pulumi up"].join(" "));
+        judge.accepted = Object.values(env).flatMap((names) => names.split(","));
+        const before = this.interruptions;
+        const callOff = interrupts ? this.planInterruption() : undefined;
+        // The soak searches its standard output for secrets.
+        this.errors = await scene.tryUp(judge.program, { env, onOutput: (text) => void process.stdout.write(text) });
+        callOff?.();
+        this.results.lives.operations += scene.outcomes.length;
+        for (const { node, what, error } of scene.outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
+        this.note(`  usable: ${scene.usable.join(" ")}; erased: ${scene.erased.join(" ")}`);
+        const stored = [...scene.stack.state.values()].map(({ outs }) => outs["host"]);
+        for (const { name, address } of scene.sim.hosts) if (stored.includes(address)) this.managed.add(name);
+        judge.afterRun();
+        if (this.errors !== "" || this.interruptions > before) return false;
+        await scene.wait(SETTLE_SECONDS);
+        judge.afterSuccess();
+        return true;
+    }
+
+    private count(what: string, detail = ""): void {
+        this.results.report.struck.push(what);
+        this.note(what + detail);
+    }
+
+    private note(text: string): void {
+        this.results.report.trace.push(`${this.scene.sim.now.toFixed(0)} s: ${text.replace(/\s*\n\s*/g, " ")}`);
+    }
+}
