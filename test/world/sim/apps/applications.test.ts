@@ -1,0 +1,131 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import {
+    type App,
+    type AppOptions,
+    HOSTNAME,
+    launchUnmanaged,
+    RESOURCES,
+    type Simulation,
+    startSimulation,
+    terminateUnmanaged,
+    ZONE,
+} from "..";
+import { isReady } from "../k0s/kubelet";
+import { serveObjects } from "../servers/api-objects";
+import { matches, parseTarget } from "../servers/api-request";
+
+describe("a simulated application", () => {
+    let sim: Simulation;
+
+    beforeEach(async () => {
+        sim = await startSimulation({ speed: 0 });
+        ["c1", "w1", "w2"].forEach((name, at) => sim.host(name, { address: `10.77.0.${11 + at}` }));
+        sim.bootstrapController("c1", {}, { role: "controller" });
+        for (const name of ["w1", "w2"]) {
+            sim.addSettled(name, "worker");
+            sim.cluster.apps.label(name, { [ZONE]: name });
+        }
+    });
+    afterEach(() => sim.close());
+
+    const add = (options: Partial<AppOptions>): App =>
+        sim.cluster.apps.add({ name: "web", on: ["w1", "w2"], ...options });
+
+    function request(method: string, path: string): string {
+        const target = parseTarget(sim.cluster, path) ?? assert.fail(path);
+        return JSON.stringify(
+            serveObjects(sim.cluster, target, {
+                method,
+                path,
+                query: new URLSearchParams(),
+                contentType: "",
+                body: {},
+            }),
+        );
+    }
+
+    /** Cordons the Node and evicts its Ready pods. */
+    function drain(name: string): void {
+        const { store } = sim.cluster;
+        store.update(RESOURCES.nodes, name, (node) => (node.spec = { ...node.spec, unschedulable: true }));
+        for (const { metadata, spec, status } of store.list(RESOURCES.pods))
+            if (spec?.["nodeName"] === name && isReady(status))
+                request("POST", `/api/v1/namespaces/default/pods/${metadata.name}/eviction`);
+    }
+
+    for (const [options, reason] of [
+        [{ cpu: 1.5 }, "Insufficient cpu"],
+        [{ antiAffinity: true }, "node(s) didn't match pod anti-affinity rules"],
+        [{ spread: HOSTNAME }, "node(s) didn't match pod topology spread constraints"],
+        [{ kind: "StatefulSet", volume: "local" }, "node(s) didn't match PersistentVolume's node affinity"],
+        [{ kind: "StatefulSet", volume: "zonal" }, "node(s) didn't match PersistentVolume's node affinity"],
+    ] as const) {
+        it(`stays Pending after a drain with ${JSON.stringify(options)}`, () => {
+            const app = add(options);
+            drain("w1");
+            sim.advance(60);
+            assert.deepEqual(app.nodes, ["Pending", "w2"]);
+            const pods = request("GET", "/api/v1/namespaces/default/pods");
+            assert.ok(pods.includes(`0/2 nodes are available: 1 ${reason}, 1 node(s) were unschedulable.`), pods);
+        });
+    }
+
+    it("refuses a second eviction until the first pod's replacement is Ready", () => {
+        add({ startSeconds: 30, budget: { maxUnavailable: 1 } });
+        drain("w1");
+        sim.advance(29);
+        assert.throws(() => drain("w2"), { status: 429 });
+        assert.match(request("GET", "/apis/apps/v1/namespaces/default/replicasets"), /"readyReplicas":1/);
+        sim.advance(2);
+        assert.match(request("GET", "/apis/policy/v1/poddisruptionbudgets"), /"disruptionsAllowed":1/);
+    });
+
+    it("leaves a dead node after five minutes, or as a StatefulSet once the Node is deleted", () => {
+        const [web, db] = [add({}), add({ name: "db", kind: "StatefulSet" })];
+        sim.find("w1").powerOff();
+        sim.advance(300);
+        assert.deepEqual([web.serving, db.serving], [1, 1]);
+        sim.advance(100);
+        assert.deepEqual([web.serving, db.serving], [2, 1]);
+        sim.cluster.store.delete(RESOURCES.nodes, "w1");
+        sim.advance(70);
+        assert.equal(db.serving, 2);
+    });
+
+    it("replaces its pods in a rollout without losing a replica, then scales and is deleted", () => {
+        const app = add({});
+        const before = [...app.pods];
+        app.rollOut();
+        sim.advance(60);
+        assert.deepEqual([app.fewest, app.pods.length, app.pods.some((pod) => before.includes(pod))], [2, 2, false]);
+        app.scale(1);
+        sim.advance(20);
+        assert.equal(app.serving, 1);
+        app.delete();
+        sim.advance(20);
+        assert.deepEqual(sim.cluster.store.list(RESOURCES.pods), []);
+    });
+
+    it("follows an unmanaged Node as a DaemonSet", () => {
+        const app = add({ kind: "DaemonSet" });
+        launchUnmanaged(sim, "auto");
+        sim.advance(30);
+        assert.equal(isReady(sim.cluster.store.get(RESOURCES.nodes, "auto")?.status), false);
+        sim.advance(20);
+        assert.equal(app.serving, 3);
+        terminateUnmanaged(sim, "auto");
+        sim.advance(100);
+        assert.deepEqual(app.nodes, ["w1", "w2"]);
+    });
+
+    it("is selected by every form of label selector", () => {
+        const { object } = add({}).pods[0] ?? assert.fail();
+        const matching = ["app=web", "app!=db", "app in (db, web),!tier", "tier notin (a)", "app"];
+        const all = [...matching, "app=db", "app notin (db,web)", "!app", "app,tier"];
+        assert.deepEqual(
+            all.filter((labelSelector) => matches(object, new URLSearchParams({ labelSelector }))),
+            matching,
+        );
+    });
+});
