@@ -35,7 +35,7 @@ function claim(claimed: Map<string, string>, host: string, name: string): string
     return host;
 }
 
-/** The connection to the engine is one a run. */
+/** Each program run has its own engine connection. */
 function hostsOfThisRun(): Map<string, string> {
     const run = sdk.runtime.getMonitor() ?? withoutEngine;
     const known = runs.get(run) ?? new Map<string, string>();

@@ -1,11 +1,11 @@
-/** An object of a parsed YAML or JSON document: what is in it, nobody has checked. */
+/** An unvalidated object from a parsed YAML or JSON document. */
 export type Tree = Readonly<Record<string, unknown>>;
 
 export function isTree(value: unknown): value is Tree {
     return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The object, or an empty one in place of anything else. */
+/** Returns an empty object for any value that is not an object. */
 export function treeOf(value: unknown): Tree {
     return isTree(value) ? value : {};
 }

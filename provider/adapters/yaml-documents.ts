@@ -25,8 +25,8 @@ const WHITE_SPACE = /^[ \t\r\n]/;
 const WHITE_SPACE_WEIGHT = 0.25;
 
 /**
- * The documents of a text that nobody has checked, each with its errors. The library calls itself for each level of a text, and a
- * process whose stack is full may end at once, with the locks that it holds; and it prints warnings that quote the text.
+ * Parses untrusted YAML into documents, each with its errors. Depth is limited because the library recurses, and a stack overflow can
+ * kill the process while it holds locks. The library's warnings are disabled, because they quote the input.
  */
 export function yamlDocuments(text: string, options: Options = {}): Document[] {
     const composer = new Composer({ ...options, logLevel: "error" });
@@ -43,11 +43,11 @@ export function yamlDocuments(text: string, options: Options = {}): Document[] {
     } finally {
         Error.stackTraceLimit = stackTraceLimit;
     }
-    documents.forEach(refuseEndless);
+    documents.forEach(rejectCyclicAliases);
     return documents;
 }
 
-/** As the library's own parser does it, but for the limits. */
+/** The library's own parsing loop, with limits added. */
 function* tokensOf(text: string, lines: LineCounter | undefined): Generator<CST.Token> {
     const parser = new Parser(lines?.addNewLine);
     lines?.addNewLine(0);
@@ -65,8 +65,8 @@ function refuse(offset: number, message: string): never {
     throw new YAMLParseError([offset, offset + 1], "IMPOSSIBLE", message);
 }
 
-/** An alias of what it stands in itself: whoever followed it would not come to an end. */
-function refuseEndless(document: Document): void {
+/** Rejects an alias inside its own anchor, which would expand forever. */
+function rejectCyclicAliases(document: Document): void {
     visit(document, {
         Alias: (_key, { source, range }, path) => {
             if (!path.some((node) => isNode(node) && "anchor" in node && node.anchor === source)) return undefined;

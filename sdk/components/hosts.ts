@@ -118,10 +118,10 @@ export function addressInPlace(name: string, told: string, own = told): string {
     });
 }
 
-/** Pulumi would end such a machine under a node of which nothing changes. */
+/** Pulumi would destroy the machine without any change to its node's inputs. */
 function unnoticed(name: string): ProgramError {
     return new ProgramError({
-        what: `the node ${JSON.stringify(name)} would not leave before its machine is replaced`,
+        what: `the node ${JSON.stringify(name)} would not be removed from the cluster before its machine is replaced`,
         advice: "Make `machine` return a value that changes with the instance: `triggers: [instance.id]`, or its address as `host`.",
     });
 }

@@ -148,7 +148,7 @@ describe("a restart of a worker with other settings", () => {
         assert.equal(world.files.get(unit), "old");
     });
 
-    it("is not put back by who has lost the lock", async () => {
+    it("does not roll back after losing the lock", async () => {
         const world: Scene = worker(() => ({
             listeners: async () => {
                 world.loseLock();

@@ -10,12 +10,15 @@ import { Tunnel } from "./tunnel";
 /** Where k0s's etcd listens, as seen from its host. */
 export const ETCD_SERVER = { host: "127.0.0.1", port: 2379 };
 const DEFAULT_TIMEOUT = 10_000;
-/** In every k0s etcd server certificate, beside 127.0.0.1, which SNI does not allow (Node warns, DEP0123). */
+/**
+ * Every k0s etcd server certificate has this name. It also has 127.0.0.1, but SNI does not allow IP addresses (Node.js warns with
+ * DEP0123).
+ */
 const SERVER_NAME = "localhost";
-/** Kubernetes has all of its own below `/registry`. */
-const OURS = "/pulumi-mke/";
+/** Cannot collide with Kubernetes, which keeps all of its keys under `/registry`. */
+const KEY_PREFIX = "/pulumi-mke/";
 
-/** PEM. The key is all-powerful in its etcd: kept in memory only, never logged. */
+/** PEM. The key grants full access to etcd, so it stays in memory and is never logged. */
 export interface EtcdCredentials {
     readonly ca: Buffer;
     readonly cert: Buffer;
@@ -29,7 +32,7 @@ export interface EtcdOptions {
     readonly timeout?: number;
 }
 
-/** Reads the controller's etcd client certificate and answers a client to its own etcd. Nothing is dialled yet. */
+/** Reads the controller's etcd client certificate, and returns a client for its etcd. The client connects on first use. */
 export async function connectEtcd(
     host: HostView,
     dataDir: string,
@@ -63,7 +66,7 @@ export async function readEtcdCredentials(
     return { ca, cert, key };
 }
 
-/** It takes a while, and a preview asks no etcd. */
+/** Loaded lazily, because loading is slow and a preview does not use etcd. */
 export const loadEtcd = () => import("etcd3");
 
 export async function openEtcd(
@@ -78,13 +81,13 @@ export async function openEtcd(
     return new EtcdClient(host.address, client, tunnel, () => client.close());
 }
 
-/** Calls are made once: whether to ask again is the caller's decision, by `retryable`. */
+/** Disables retries. The caller decides whether to retry, based on the error's `retryable`. */
 function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout: number): IOptions {
     return {
         hosts: `https://127.0.0.1:${port}`,
         credentials: { rootCertificate: ca, certChain: cert, privateKey: key },
         defaultCallOptions: () => ({ deadline: Date.now() + timeout }),
-        faultHandling: { global: once, host: () => once },
+        faultHandling: { global: noRetries, host: () => noRetries },
         grpcOptions: {
             "grpc.ssl_target_name_override": SERVER_NAME,
             "grpc.initial_reconnect_backoff_ms": 100,
@@ -98,8 +101,8 @@ function clientOptions(port: number, { ca, cert, key }: EtcdCredentials, timeout
 
 type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
 
-/** The part of a fault handling policy that etcd3 uses; this one hands every call through. */
-const once = { execute: <T>(call: () => T): T => call() } as unknown as Policy;
+/** A fault handling policy that never retries. It implements only the method that etcd3 uses. */
+const noRetries = { execute: <T>(call: () => T): T => call() } as unknown as Policy;
 
 function until(deadline: Deadline): { deadline: number } {
     return { deadline: Date.now() + deadline.remaining };
@@ -171,13 +174,15 @@ class EtcdClient implements MaintainedEtcd {
     }
 
     async kept(name: string): Promise<Kept | undefined> {
-        const { kvs } = await this.call(`reading ${OURS}${name}`, () => this.client.get(`${OURS}${name}`).exec());
+        const { kvs } = await this.call(`reading ${KEY_PREFIX}${name}`, () =>
+            this.client.get(`${KEY_PREFIX}${name}`).exec(),
+        );
         const [found] = kvs;
         return found && { content: found.value.toString("utf8"), revision: found.mod_revision };
     }
 
     async keep(name: string, content: string, before: Kept | undefined): Promise<boolean> {
-        const key = `${OURS}${name}`;
+        const key = `${KEY_PREFIX}${name}`;
         const { succeeded } = await this.call(`writing ${key}`, () =>
             this.client
                 .if(key, "Mod", "==", before?.revision ?? "0")

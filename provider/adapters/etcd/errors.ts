@@ -5,8 +5,8 @@ import { adviceOnSpace } from "../../basics/etcd-space";
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
 
-/** gRPC answers that pass by themselves, by their text: their codes are shared with lasting ones. */
-const PASSING = [
+/** Transient errors. They are matched by text, because permanent errors share their gRPC codes. */
+const TRANSIENT = [
     "unhealthy cluster",
     "leader changed",
     "no leader",
@@ -16,8 +16,8 @@ const PASSING = [
     "raft: stopped",
     "server stopped",
 ];
-/** Lasting ones that come with a passing code. */
-const LASTING = ["not enough started members", "not supported for learner", "member not found", "can only promote"];
+/** Permanent errors, even if their code suggests a transient one. */
+const PERMANENT = ["not enough started members", "not supported for learner", "member not found", "can only promote"];
 
 const ADVICE_NOT_ENOUGH =
     "Too few other members are running to keep quorum; list the members with `k0s etcd member-list` and start the stopped ones first.";
@@ -45,23 +45,23 @@ export function isCompacted(error: unknown): boolean {
 }
 
 /**
- * The error of one call. `tunnelError` is why the connection below failed, if it did: etcd's own answers always name
- * `etcdserver` or `raft`, everything else with the code UNAVAILABLE is the connection.
+ * Classifies a failed call. `tunnelError`: the failure of the underlying connection, if any. etcd's own errors mention `etcdserver` or
+ * `raft`, so any other UNAVAILABLE is a connection error.
  */
 export function etcdError(host: string, call: string, error: unknown, tunnelError?: unknown): MkeError {
     if (error instanceof MkeError) return error;
     const { code, text } = grpcFailure(error);
-    const answered = /etcdserver|raft|rpc/.test(text);
-    if (!answered && (code === UNAVAILABLE || code === DEADLINE_EXCEEDED || code === undefined)) {
+    const isFromEtcd = /etcdserver|raft|rpc/.test(text);
+    if (!isFromEtcd && (code === UNAVAILABLE || code === DEADLINE_EXCEEDED || code === undefined)) {
         return connectionError(host, call, text, tunnelError ?? error);
     }
-    const lasting = LASTING.some((part) => text.includes(part));
+    const isPermanent = PERMANENT.some((part) => text.includes(part));
     return new ApiError({
         stage: "asking etcd",
         host,
         what: `${call}: ${text}`,
         code,
-        retryable: !lasting && (code === UNAVAILABLE || PASSING.some((part) => text.includes(part))),
+        retryable: !isPermanent && (code === UNAVAILABLE || TRANSIENT.some((part) => text.includes(part))),
         advice: text.includes("not enough started members") ? ADVICE_NOT_ENOUGH : undefined,
         ...adviceOnSpace(text),
         cause: error,

@@ -1,10 +1,10 @@
 import type { Deadline } from "../../basics/deadline";
 
-/** One controller's own etcd, by gRPC through SSH with the controller's certificates. It does and never decides. */
+/** A gRPC client for one controller's etcd, tunnelled through SSH and using that controller's certificates. */
 export interface Etcd {
-    /** Linearizable by default, and then fails without quorum. Health is not part of it. */
+    /** Linearizable by default, in which case it fails without quorum. It does not report health. */
     members(options?: { readonly linearizable: boolean }): Promise<EtcdMembers>;
-    /** Of this member alone: whom it takes for the leader, whether it is a learner. */
+    /** This member's own view, which may differ from that of the other members. */
     status(): Promise<{
         readonly memberId: bigint;
         readonly clusterId: bigint;
@@ -14,18 +14,18 @@ export interface Etcd {
         /** Bytes on disk, which is what the quota limits. */
         readonly dbSize: number;
     }>;
-    /** In words, e.g. `NOSPACE on 2f3a…`. */
+    /** Formatted for messages, such as `NOSPACE on 2f3a…`. */
     alarms(): Promise<readonly string[]>;
-    /** `not-found`: it is gone already. "unhealthy cluster" and "leader changed" are retryable errors. */
+    /** Returns `not-found` if the member was already removed. "unhealthy cluster" and "leader changed" are retryable errors. */
     removeMember(id: bigint): Promise<"removed" | "not-found">;
-    /** Must be asked of the leader itself. */
+    /** Must be called on the current leader. */
     moveLeader(to: bigint): Promise<void>;
     /**
-     * What `keep` wrote under that name. It lies beside Kubernetes' own objects, on all members: only who has a controller's
-     * certificate, root on a controller, can read it. undefined: there is nothing.
+     * Reads the value that `keep` stored under this name, if any. It is replicated to all members but is outside the Kubernetes API,
+     * so reading it requires a controller's certificate, that is, root on a controller.
      */
     kept(name: string): Promise<Kept | undefined>;
-    /** Writes it in the place of what was read before (undefined: nothing was there); false where somebody else was faster. */
+    /** Compare-and-swap: stores the value if the key is unchanged since `before` (undefined: absent). Returns false on a conflict. */
     keep(name: string, content: string, before: Kept | undefined): Promise<boolean>;
     close(): void;
 }
@@ -44,7 +44,7 @@ export interface MaintainedEtcd extends Etcd {
 
 export interface Kept {
     readonly content: string;
-    /** Of etcd: another one after each change. */
+    /** The key's modification revision in etcd. */
     readonly revision: string;
 }
 

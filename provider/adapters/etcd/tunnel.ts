@@ -5,11 +5,11 @@ import { ConnectionError, messageOf } from "../../basics/errors";
 import type { HostView } from "../host";
 
 /**
- * A port on this machine's loopback that leads to a port behind a host: gRPC dials addresses and takes no stream. Whoever
- * else connects to it meets etcd's TLS, which wants the client certificate.
+ * Forwards a local loopback port through a host, because gRPC needs an address and cannot use a stream. Other local users can connect
+ * to the port, but etcd's TLS requires the client certificate.
  */
 export class Tunnel {
-    /** Why the last connection through it failed; gRPC tells only that one did. */
+    /** Why the last connection failed. gRPC does not report the cause. */
     lastError: unknown;
     private readonly sockets = new Set<Socket>();
 
@@ -27,7 +27,7 @@ export class Tunnel {
             server.once("error", (cause) => reject(cannotListen(via, cause)));
             server.listen(0, "127.0.0.1", resolve);
         });
-        // a forgotten client must not keep a command line tool from ending
+        // An unclosed client must not keep the CLI from exiting.
         server.unref();
         return tunnel;
     }

@@ -3,7 +3,7 @@ import { MARKER_PATH } from "./probe";
 import type { ProgramValues } from "./program";
 import { lines } from "./values";
 
-/** The values of the script `backup`. */
+/** The variables for `scripts/backup.sh`. */
 export function backupValues(request: BackupRequest, host: string): ProgramValues {
     const { k0sPath, dataDir, directory, name, keep, spare = "", files, omitBundles, manifest } = request;
     return {
@@ -20,7 +20,7 @@ export function backupValues(request: BackupRequest, host: string): ProgramValue
     };
 }
 
-/** Lines `<key> <value>`; undefined: it names no archive. */
+/** Parses `<key> <value>` lines. Returns undefined if they describe no archive. */
 export function parseBackupAnswer(answer: string): BackupArchive | undefined {
     const pairs = answer.split("\n").map((line): [key: string, value: string] => {
         const space = line.indexOf(" ");

@@ -1,17 +1,15 @@
 import { NAME_PREFIX } from "./program";
 
 /**
- * The command lines a host sees. They hold plain words only, so that sh, bash, csh and fish as login shells read them
- * alike; all else travels on standard input. Other than programs there are two: one sends a file's content, one takes it.
+ * The three kinds of remote command line. They use only syntax that sh, bash, csh and fish parse alike; all other data is sent on
+ * standard input.
  *
- *     [sudo -n] sh -c 'read -r first; case …'                     a program, where its first line arrives
- *     [sudo -n] sh -c 'echo <ready>; exec cat <path>'             a file's content follows the line <ready>
- *     [sudo -n] sh -c 'echo <ready>; test -f <path> && exec cat ><path>'
- *                                                                 takes a file's content once it has said <ready>; the file
- *                                                                 was begun by a program, so there is none on another machine
- *     sudo -S -p <prompt> sh -c 'echo <ready>; exec …'            any of these, where a sudo password is known
+ * - `program` runs a script, if its first line arrives intact.
+ * - `send` prints a `ready` line, followed by a file's content.
+ * - `take` prints a `ready` line, then writes its input to an existing file.
  *
- * sudo speaks English in all of them, because its words are read.
+ * An earlier script creates the file for `take`, so the command fails on a different machine. sudo runs with `-n`, or with `-S -p
+ * <prompt>` if a password is known, and always in the C locale, because its messages are parsed.
  */
 
 export type RemoteTask = { readonly kind: "program" } | { readonly kind: "send" | "take"; readonly path: string };
@@ -20,21 +18,21 @@ export type RootAccess = "root" | "sudo" | "sudo-with-password";
 
 export interface CommandLine {
     readonly line: string;
-    /** Printed on stdout, as a line, when the task starts. undefined: it starts at once. */
+    /** The line that the task prints on stdout when it starts. Undefined if there is none to wait for. */
     readonly ready: string | undefined;
-    /** Printed on stderr when sudo wants its password. Nothing else may be answered to. */
+    /** sudo's password prompt on stderr. The password must not be sent in response to anything else. */
     readonly prompt: string | undefined;
 }
 
-/** Safe to stand unquoted inside single quotes in every shell. */
+/** Paths that need no escaping inside a single-quoted command, in any shell. */
 const PLAIN_PATH = /^\/[A-Za-z0-9/._+@%=-]*$/;
 
-/** Exit code of a command that did not find its program's first line on standard input: something had read it before. */
+/** The exit code if the script's first line is missing, because something else has consumed standard input. */
 export const INPUT_TAKEN = 93;
 
 /**
- * Start files of a login shell may read standard input too. What they leave of a program is run only where that is all of it: half
- * a program would do anything. `read` takes no more than the line.
+ * A login shell's startup files may consume part of standard input, and a partial script could do anything. So the script runs only if
+ * its first line arrives. `read` consumes no more than that line.
  */
 const PROGRAM = `read -r first; case "$first" in "${NAME_PREFIX}"*) exec sh -s ;; esac; exit ${INPUT_TAKEN}`;
 
@@ -44,7 +42,7 @@ export function isPlainPath(path: string): boolean {
     return PLAIN_PATH.test(path);
 }
 
-/** `nonce`: letters and digits, new for each command, so that no banner can be taken for an answer. */
+/** `nonce`: alphanumeric and unique per command, so that a login banner cannot be mistaken for the command's output. */
 export function commandFor(task: RemoteTask, access: RootAccess, nonce: string): CommandLine {
     if (task.kind === "program" && access !== "sudo-with-password") {
         const shell = `sh -c '${PROGRAM}'`;

@@ -1,8 +1,8 @@
 import type { EtcdIds } from "../../model/host";
 
 /**
- * From the beginning of any file of its write-ahead log (etcd 3.4–3.6, `server/storage/wal`): a checksum, then the metadata.
- * undefined: not such a file, or cut too short.
+ * Reads the member and cluster IDs from the start of any write-ahead log file (etcd 3.4–3.6, `server/storage/wal`): a checksum record,
+ * then the metadata. Returns undefined if the data is truncated or not such a file.
  */
 export function etcdIdsIn(head: Buffer): EtcdIds | undefined {
     try {
@@ -19,7 +19,7 @@ export function etcdIdsIn(head: Buffer): EtcdIds | undefined {
     }
 }
 
-/** Fields of a record, and of the metadata in it. */
+/** Protobuf field numbers of a record and of its metadata. */
 const TYPE = 1;
 const DATA = 3;
 const NODE_ID = 1;
@@ -30,7 +30,7 @@ const RECORDS = 2;
 const LENGTH_SIZE = 8;
 const ALIGNMENT = 8;
 
-/** Each begins with its length; the length's last byte tells of what it was padded with. */
+/** Each record starts with a 64-bit length, whose most significant byte describes the padding. */
 function recordsIn(head: Buffer): Fields[] {
     const records: Fields[] = [];
     for (let at = 0; records.length < RECORDS;) {
@@ -45,7 +45,7 @@ function recordsIn(head: Buffer): Fields[] {
 
 type Fields = ReadonlyMap<number, bigint | Buffer>;
 
-/** Protocol buffers, as far as these messages use them: integers, and bytes. Throws a RangeError on anything else. */
+/** Decodes the protobuf subset that these messages use: varints and bytes. Throws a RangeError for anything else. */
 function fieldsOf(message: Buffer): Fields {
     const fields = new Map<number, bigint | Buffer>();
     let at = 0;

@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { linesOf } from "./values";
 
-/** Reads these files with one command; answers the output of `scripts/read-files.sh`. */
+/** Reads the files with one command, and returns the output of `scripts/read-files.sh`. */
 type ReadAll = (paths: readonly string[], stage: string, deadline: Deadline) => Promise<Buffer>;
 
 interface Command {
@@ -11,7 +11,7 @@ interface Command {
     readonly answers: Promise<readonly string[]>;
 }
 
-/** Files of one host. Those that are asked for in the same turn, with the same deadline, are read with one command. */
+/** Reads a host's files. Requests that are made in the same tick with the same deadline share one command. */
 export class FileReader {
     private next: Command | undefined;
 
@@ -20,7 +20,7 @@ export class FileReader {
         private readonly readAll: ReadAll,
     ) {}
 
-    /** undefined: no such file. Fails on anything else that is no file. */
+    /** Returns undefined if the path does not exist. Throws if it is not a readable file. */
     async read(path: string, deadline: Deadline): Promise<Buffer | undefined> {
         if (this.next?.deadline !== deadline) this.next = this.prepare(deadline);
         const { paths, answers } = this.next;
@@ -30,7 +30,7 @@ export class FileReader {
         const [, size, content = ""] = /^file (\d+) (\S*)$/.exec(answer ?? "") ?? [];
         const bytes = Buffer.from(content, "base64");
         if (Number(size) === bytes.length) return bytes;
-        // A file that grew meanwhile counts as changed under our hands.
+        // A size mismatch means that the file was modified during the read.
         const what = size === undefined ? whyNot(answer) : "its size changed while it was read";
         throw new CommandError({ stage: `reading ${path}`, host: this.host, what });
     }
@@ -47,7 +47,7 @@ export class FileReader {
     }
 }
 
-/** Nothing else of the answer is told: it may be the file. */
+/** Never quotes unexpected output, because it may be the file's content. */
 function whyNot(answer: string | undefined): string {
     if (answer === undefined) return "the host returned no result for the file";
     return /^failed (.+)/.exec(answer)?.[1] ?? "unexpected output from the host";

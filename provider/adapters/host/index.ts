@@ -10,37 +10,37 @@ import type { MachineIdentity } from "./machine";
 import type { ResetReport } from "./reset-report";
 
 /**
- * One host, over SSH, to look at. It decides nothing. Every method runs one POSIX sh program of the fixed vocabulary in
- * `scripts/`, as root, sent on stdin with its values, so that no value is seen in a process list.
+ * Read-only access to one host over SSH. Commands are POSIX sh scripts from `scripts/`, run as root. Each is sent on stdin with its
+ * variables, so that no value appears in a process list.
  *
- * One of these is for one operation: the machine that answers first is the only one it ever talks to (address, host key,
- * machine id); another one is an OtherMachineError.
+ * A view belongs to one operation, and is pinned to the first machine that responds (address, host key and machine ID). Reaching a
+ * different machine throws an OtherMachineError.
  */
 export interface HostView {
     readonly address: string;
-    /** The connection that was used last is gone: what was built on it is of no use any more. */
+    /** The last connection has closed, so clients that were tunnelled through it no longer work. */
     readonly isLost: boolean;
-    /** For somebody who will come back to it: its connection stays until that is given back, however long it is not used. */
+    /** Keeps the connection open while it is idle, until the returned function is called. */
     keep(): () => void;
-    /** To change it, if it is that machine: each program that changes something looks again before it does. */
+    /** Returns write access. Every script that changes the host first verifies that it runs on this machine. */
     onMachine(machine: MachineIdentity): Host;
     /** `SHA256:…` of the key the host presented. */
     hostKeyFingerprint(deadline: Deadline): Promise<string>;
-    /** The key known from before binds it no more: that is of a machine whose node is dead. */
+    /** Drops the previously pinned host key, which belonged to the machine of a dead node. */
     forgetKey(): void;
 
     /** All facts in one round trip. */
     probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts>;
 
-    /** undefined: no such file. Fails on anything else. At most 4 MiB. */
+    /** Reads a file of up to 4 MiB. Returns undefined if it does not exist, and throws on any other failure. */
     readFile(path: string, deadline: Deadline): Promise<Buffer | undefined>;
     exists(path: string, deadline: Deadline): Promise<boolean>;
     /** Streams a file off the host (the k0s binary). */
     openFile(path: string, deadline: Deadline): Promise<{ readonly size: number; readonly content: Readable }>;
-    /** `<path> version`, trimmed; undefined when there is no such program or it does not run. */
+    /** The trimmed output of `<path> version`. Undefined if the binary is missing or does not run. */
     k0sVersion(path: string, deadline: Deadline): Promise<string | undefined>;
     sha256(path: string, deadline: Deadline): Promise<string | undefined>;
-    /** `systemctl is-active`, `is-enabled` and friends of one unit without the rest of the probe: undefined = no unit. */
+    /** The state of the k0s service, without a full probe. Undefined if the service is not installed. */
     serviceState(
         role: NodeKind,
         deadline: Deadline,
@@ -58,7 +58,7 @@ export interface HostView {
     resolve(names: readonly string[], deadline: Deadline): Promise<ReadonlyMap<string, readonly string[]>>;
 }
 
-/** The same, bound to the machine that a decision was made on. It does what it is told; on another machine, nothing. */
+/** Write access to the machine that an operation was planned for. On any other machine, changes fail without effect. */
 export interface Host extends HostView {
     readonly material: HostMaterial;
 
@@ -69,14 +69,14 @@ export interface Host extends HostView {
     /** Removes files (not directories); missing ones are fine. */
     removeFiles(paths: readonly string[], deadline: Deadline): Promise<void>;
 
-    /** Replaces the marker that was decided on, and no other one (safety.md 6). */
+    /** Replaces the marker, but only if it is still the one that the plan was based on (safety.md 6). */
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void>;
     removeMarker(deadline: Deadline): Promise<void>;
 
     /**
-     * Streams a file onto the host: to a temporary name beside it (0600), checks its size and sha256 (hex), gives it owner and mode,
-     * renames. Its directory exists. `isNew`: fails where something has that name by now. Answers size and time of writing, seconds
-     * since 1970, as the probe compares them.
+     * Uploads to a temporary file (0600) in the destination's directory, which must exist. Then verifies size and SHA-256, sets owner
+     * and mode, and renames it. With `isNew`, fails if the path exists by then. Returns size and modification time in the probe's
+     * format.
      */
     putFile(
         file: OwnedPath & { readonly isNew: boolean },
@@ -84,9 +84,12 @@ export interface Host extends HostView {
         expected: ExpectedContent,
         deadline: Deadline,
     ): Promise<string>;
-    /** The same with an executable (0755), for root. */
+    /** `putFile` for an executable that root owns (0755). */
     putExecutable(path: string, content: Readable, expected: ExpectedContent, deadline: Deadline): Promise<void>;
-    /** The host fetches it itself (curl or wget), checks sha256 (hex) if given, 0755, renames. Retries transient failures. */
+    /**
+     * Downloads on the host with curl or wget, verifies `sha256` if given, and renames the file into place (0755). Retries transient
+     * failures.
+     */
     downloadExecutable(
         url: string,
         path: string,
@@ -106,15 +109,15 @@ export interface Host extends HostView {
 
     /** `k0s install controller|worker <flags>`; fails if the unit exists. `flags` hold no secrets. */
     installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void>;
-    /** Runs the program's own shell text as root. Returns "busy" instead while another such command is running. */
+    /** Runs a user-supplied shell command as root. Returns "busy" instead while another such command is running. */
     runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy">;
-    /** Whether the operating system asks for a reboot; undefined if it has no tool that tells. */
+    /** Whether the operating system requires a reboot. Undefined if no supported tool can determine that. */
     isRebootRequired(deadline: Deadline): Promise<boolean | undefined>;
     /** Starts a reboot, which may close the connection before this returns. */
     reboot(deadline: Deadline): Promise<void>;
     /**
-     * Through systemctl or rc-service. `stop` also waits until the daemon is gone; all are fine when already so. `end` stops a
-     * controller whose member has left etcd: within seconds, because its API server is not waited for.
+     * Uses systemctl or rc-service, and succeeds if the service is already in that state. `stop` waits until the daemon has exited.
+     * `end` stops a controller that has left etcd within seconds, by not waiting for its API server.
      */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
@@ -125,11 +128,11 @@ export interface Host extends HostView {
     deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
-     * `k0s backup` on this controller, with the files that it leaves out: one archive (0600) in a directory (0700), that
-     * `k0s restore` takes. What killed backups left in the directory is removed first. Fails on too little free space.
+     * Runs `k0s backup` and adds the files that it omits. The result is one archive (0600, in a 0700 directory) that `k0s restore`
+     * accepts. First removes the leftovers of killed backups. Fails if free space is insufficient.
      */
     backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive>;
-    /** `k0s restore` into a data directory without etcd data, which appears last. Removes the archive's directory. */
+    /** Runs `k0s restore` into a data directory without etcd data. The etcd data is put in place last. Removes the archive's directory. */
     restore(request: RestoreRequest, deadline: Deadline): Promise<void>;
     /** Removes a stopped controller's service, and moves its etcd data to a new directory below `keepIn`. Returns that, if there was data. */
     fence(dataDir: string, keepIn: string, deadline: Deadline): Promise<string | undefined>;
@@ -141,7 +144,7 @@ export interface Host extends HostView {
      * Does not throw if `k0s reset` fails: the caller decides.
      */
     reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetAnswer>;
-    /** With the same precautions, removes what k0s and pulumi-mke left. */
+    /** Removes the leftovers of k0s and pulumi-mke, with the same precautions as `reset`. */
     cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpAnswer>;
 }
 
@@ -150,7 +153,7 @@ export interface ExpectedContent {
     readonly sha256?: string;
 }
 
-/** `reread`: the service's definition was changed; what runs goes on as it is. */
+/** `reread` reloads the service's definition without restarting it. */
 export type ServiceAction = "start" | "stop" | "end" | "restart" | "enable" | "disable" | "reread";
 
 export interface ProbePaths {
@@ -198,11 +201,11 @@ export interface BackupRequest {
     readonly k0sPath: string;
     readonly dataDir: string;
     readonly directory: string;
-    /** `<node>-<before|after>-<add|remove>`; the host puts its time (UTC) in front. */
+    /** `<node>-<before|after>-<add|remove>`. The host prefixes its UTC time. */
     readonly name: string;
-    /** Archives that stay in the directory, this one included. 0: this one has another name there, to be fetched and removed. */
+    /** How many archives to retain, including this one. With 0, the archive gets a temporary name, for the caller to fetch and remove. */
     readonly keep: number;
-    /** Path of an archive that stays in addition to those. */
+    /** The path of an archive to retain in addition to `keep`. */
     readonly spare?: string | undefined;
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
@@ -224,7 +227,7 @@ export interface BackupArchive {
     readonly size: number;
     /** Hexadecimal. */
     readonly sha256: string;
-    /** Of `files`, those that are no files on the host. */
+    /** The requested `files` that are missing on the host or are not regular files. */
     readonly without: readonly string[];
 }
 

@@ -1,6 +1,6 @@
 import { gunzipSync } from "node:zlib";
 
-/** Many times what a kubeconfig takes: a small text may unpack to more than the memory holds. */
+/** Far larger than any kubeconfig. Without a limit, a small token could decompress to more than fits in memory. */
 const MAX_SIZE = 1024 * 1024;
 
 /**

@@ -4,24 +4,24 @@ import type { HostFacts } from "../../model/host";
 import type { ProgramOutcome } from "./root-shell";
 import type { ProgramValues } from "./program";
 
-/** What a program that changes a host must find there, or it does nothing (safety.md 4). */
+/** What a script verifies before it changes a host (safety.md 4). */
 export interface MachineIdentity {
-    /** "": it has none, which is not compared. */
+    /** Empty if the machine has no ID, which skips the comparison. */
     readonly machineId: string;
-    /** Token of our marker, "" for no marker. undefined: not compared, because others may mark the host meanwhile. */
+    /** The marker's token, or "" for no marker. Undefined skips the comparison, for hosts that another operation may mark meanwhile. */
     readonly token?: string;
 }
 
-/** Of the host that a decision was made on. */
+/** The identity of the probed host that a plan is based on. */
 export function machineOf({ machineId, marker }: Pick<HostFacts, "machineId" | "marker">): MachineIdentity {
     return { machineId, token: marker?.token ?? "" };
 }
 
-/** Of `on_machine` in `scripts/prelude.sh`. */
+/** The exit code of `on_machine` in `scripts/prelude.sh` for a mismatch. */
 const REFUSED = 86;
 const ANSWER = /^another-machine\t(?<machineId>[^\t\n]*)\t(?<token>[^\t\n]*)\n$/;
 
-/** The machine that an operation works on, and the marks it may find there: those it came to, and those it made itself. */
+/** Tracks an operation's machine and the marker tokens that it accepts there: the one it found, or one that it wrote. */
 export class MachineGuard {
     private tokens: readonly string[] | undefined;
 
@@ -29,7 +29,7 @@ export class MachineGuard {
         this.tokens = machine.token === undefined ? undefined : [machine.token];
     }
 
-    /** To be sent with each program that changes the host. */
+    /** The variables to send with every script that changes the host. */
     get values(): ProgramValues {
         return {
             ON_MARKER: MARKER_PATH,
@@ -38,7 +38,7 @@ export class MachineGuard {
         };
     }
 
-    /** Runs what changes the token in our marker ("": removes it). Where its end is not seen, either may be there. */
+    /** Runs a change of the marker's token ("" removes the marker). If the outcome is unknown, both tokens remain acceptable. */
     async marking<T>(token: string, change: () => Promise<T>): Promise<T> {
         const before = this.tokens;
         if (before === undefined) return change();
@@ -48,28 +48,27 @@ export class MachineGuard {
         return done;
     }
 
-    /** Throws where the program found itself on another machine; it has changed nothing then. */
+    /** Throws if the script reported a different machine, in which case it has changed nothing. */
     check({ exitCode, stdout }: ProgramOutcome, stage: string, host: string): void {
         const found = exitCode === REFUSED ? ANSWER.exec(stdout.toString())?.groups : undefined;
         if (found === undefined) return;
         const { machineId = "", token = "" } = found;
-        const { machineId: decided } = this.machine;
-        const isOther = decided !== "" && decided !== machineId;
+        const { machineId: expected } = this.machine;
+        const isOther = expected !== "" && expected !== machineId;
         throw otherMachine(
             stage,
             host,
             isOther ? `machine ${nameOf(machineId)}` : `a machine ${markedBy(token)}`,
-            isOther ? `machine ${decided}` : `one ${markedBy(this.tokens?.[0] ?? "")}`,
+            isOther ? `machine ${expected}` : `one ${markedBy(this.tokens?.[0] ?? "")}`,
         );
     }
 }
 
-/** `answers`, `decided`: what was found there, and what should have been. */
-export function otherMachine(stage: string, host: string, answers: string, decided: string): OtherMachineError {
+export function otherMachine(stage: string, host: string, actual: string, expected: string): OtherMachineError {
     return new OtherMachineError({
         stage,
         host,
-        what: `a different machine is at this address: ${answers}; this operation was planned for ${decided}`,
+        what: `a different machine is at this address: ${actual}; this operation was planned for ${expected}`,
         advice:
             "That machine was not changed. Either the address was reassigned during the operation (DNS, elastic IP or DHCP), " +
             "or another client claimed the machine. Check that `host` refers to the intended machine, then run again.",

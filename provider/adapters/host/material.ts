@@ -2,31 +2,31 @@ import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { Deadline } from "../../basics/deadline";
 
-/** What belongs to a node beside k0s itself: configuration files with their owners, SELinux labels, services. */
+/** Manages what a node needs besides k0s itself: configuration files and their owners, SELinux labels and services. */
 export interface HostMaterial {
-    /** What lies at these paths, in their order. Links are followed. */
+    /** Returns the facts for each path, in order. Follows symbolic links. */
     describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]>;
-    /** Paths of the files in a directory and in its directories; none where there is no such directory. */
+    /** Lists files recursively. Returns an empty list if the directory does not exist. */
     list(directory: string, deadline: Deadline): Promise<readonly string[]>;
     /** Asks the containerd of the running k0s, and fails if that is unreachable. */
     images(k0s: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages>;
-    /** Makes the missing ones, for root; outer ones first. */
+    /** Creates missing directories, owned by root, parents first. */
     makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void>;
-    /** Gives files and directories their owner and group, by name; fails where the host has no such name. */
+    /** Sets owner, group and mode. Fails if the host does not know a user or group name. */
     own(files: readonly OwnedPath[], deadline: Deadline): Promise<void>;
-    /** Those of the names that this host does not have; numbers are always known. */
+    /** Returns the user and group names that the host does not know. Numeric IDs are always accepted. */
     unknownNames(names: Names, deadline: Deadline): Promise<Names>;
     /** The error of `k0s install` for the first of these flags that it cannot parse. Installs nothing. */
     flagError(k0s: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<string | undefined>;
-    /** Removes files, then those of the directories that are empty, inner ones first. Answers what it could not remove. */
+    /** Removes the files, then the directories that are empty, children first. Returns what could not be removed. */
     remove(files: readonly string[], directories: readonly string[], deadline: Deadline): Promise<readonly string[]>;
 
-    /** The SELinux rules for file labels that were added on this host. Fails where `semanage` is missing. */
+    /** The locally added SELinux file context rules. Fails if `semanage` is missing. */
     selinuxRules(deadline: Deadline): Promise<readonly SelinuxRule[]>;
-    /** Adds or deletes rules, all together, then labels the paths that exist anew. Answers what it said. */
+    /** Adds and deletes rules in one batch, then relabels the existing paths. Returns the command's output. */
     labelSelinux(change: SelinuxChange, deadline: Deadline): Promise<string>;
 
-    /** systemd unit files that run that program, and their drop-ins. */
+    /** The systemd unit files that run this binary, and their drop-ins. */
     unitsOf(program: string, deadline: Deadline): Promise<readonly string[]>;
     /** `up`: enable and (re)start. `down`: stop and disable. `forget`: systemd forgets a unit whose file is gone. */
     unit(action: "up" | "down" | "forget", name: string, deadline: Deadline): Promise<void>;
@@ -35,14 +35,14 @@ export interface HostMaterial {
 export interface FileFacts {
     readonly path: string;
     readonly kind: "absent" | "file" | "directory" | "other";
-    /** Permission bits; 0 where there is nothing. */
+    /** Permission bits; 0 if the path is absent. */
     readonly mode: number;
-    /** Name, or number where the owner has no name; "" where there is nothing. */
+    /** The owner's name, or its UID if it has no name; "" if the path is absent. */
     readonly user: string;
     readonly group: string;
-    /** Hex; of files only. */
+    /** Hexadecimal. Only for regular files. */
     readonly sha256: string | undefined;
-    /** Size and time of writing, seconds since 1970, as the probe compares them; of files only. */
+    /** Size and modification time (Unix seconds), in the probe's format. Only for regular files. */
     readonly written?: string | undefined;
 }
 

@@ -1,15 +1,15 @@
 import { INPUT_TAKEN, type RootAccess } from "./command-line";
 
-/** How a command ended that never ran as root. */
+/** The result of a command that failed before it got a root shell. */
 export interface Refusal {
     readonly user: string;
     readonly access: RootAccess;
     readonly exitCode: number;
-    /** On stderr; sudo and sshd in English. */
+    /** Standard error. The messages of sudo and sshd are in English. */
     readonly said: string;
 }
 
-/** Why, and what to do about it. */
+/** Diagnoses why the login did not get a root shell, and suggests a fix. */
 export function whyNoRoot({ user, access, exitCode, said }: Refusal): {
     readonly what: string;
     readonly advice: string;

@@ -1,6 +1,6 @@
 import { CommandError } from "../../basics/errors";
 
-/** How often a key may stand in the answer. */
+/** How often a key may occur in the probe's output. */
 type Count = "once" | "maybe" | "many";
 
 const KEYS: Readonly<Record<string, Count>> = {
@@ -118,7 +118,7 @@ export class ProbeRecord {
         return this.oneOf(key, ["yes", "no"]) === "yes";
     }
 
-    /** undefined: no such file. Empty: it cannot be read. */
+    /** Returns undefined if the file does not exist, and an empty buffer if it is unreadable. */
     base64(key: string): Buffer | undefined {
         const text = this.optional(key);
         if (text === undefined) return undefined;

@@ -26,10 +26,10 @@ import { parseRouterConfig } from "../k0s/router-config";
 import { parseK0sYaml } from "../k0s/yaml";
 import { splitCommandLine, unescaped } from "./unit-command";
 
-/** Where the marker lies; it survives `k0s reset`. */
+/** The ownership marker. This path survives `k0s reset`. */
 export const MARKER_PATH = "/etc/pulumi-mke/node.json";
 
-/** k0sctl touches its lock every 10 s and takes one older than this for abandoned (v0.32). */
+/** k0sctl touches its lock every 10 s, and treats a lock older than this as abandoned (v0.32). */
 const K0SCTL_LOCK_SECONDS = 30;
 
 /** `uname -m` → Go's names; others are passed on as they are. */
@@ -44,9 +44,9 @@ const GO_ARCH: Readonly<Record<string, string>> = {
 };
 
 /**
- * Reads the answer of `adapters/host/scripts/probe.sh`. `address` and the directories are what was asked about.
- * Throws CommandError on a line it does not know or a value that cannot be: half-understood facts decide nothing. The facts end up
- * in sentences and outputs, so they hold no control characters.
+ * Parses the output of `scripts/probe.sh` for the given address and directories. Throws a CommandError for an unknown line or an
+ * invalid value, so that no decision rests on partly understood facts. Strips control characters, because facts appear in messages and
+ * outputs.
  */
 export function parseHostProbe(output: string, address: string, dataDir: string, kubeletRootDir?: string): HostFacts {
     const record = ProbeRecord.read(output, address);
@@ -88,8 +88,8 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     });
 }
 
-/** All nodes of a cluster show the same CA, and OpenSSL takes a millisecond for each: so many are remembered. */
-const REMEMBERED = 16;
+/** Fingerprints are cached, because all nodes of a cluster have the same CA and OpenSSL takes a millisecond to parse it. */
+const CACHE_SIZE = 16;
 const fingerprints = new Map<string, string>();
 
 /** `sha256:<hex>` of a certificate's public key, as in cluster pins. Throws on what is not a PEM certificate. */
@@ -99,12 +99,12 @@ export function caFingerprint(pem: string | Buffer): string {
     if (known !== undefined) return known;
     const key = new X509Certificate(text).publicKey.export({ type: "spki", format: "der" });
     const fingerprint = `sha256:${createHash("sha256").update(key).digest("hex")}`;
-    if (fingerprints.size === REMEMBERED) fingerprints.clear();
+    if (fingerprints.size === CACHE_SIZE) fingerprints.clear();
     fingerprints.set(text, fingerprint);
     return fingerprint;
 }
 
-/** Reads our marker; throws Error on anything but a marker of this version. */
+/** Throws unless the text is a valid marker of version 1. */
 function parseMarker(text: string): HostMarker {
     const marker = JSON.parse(text) as Partial<HostMarker> | null;
     if (marker?.version !== 1) throw new Error("not a marker of version 1");
@@ -155,7 +155,7 @@ function cgroupVersion(record: ProbeRecord): 1 | 2 | undefined {
     return version === "" ? undefined : version === "1" ? 1 : 2;
 }
 
-/** With all of systemd's active states; `unknown` where it named none. */
+/** Accepts all of systemd's active states, and `unknown` if it reported none. */
 const UNIT =
     /^(yes|no) (active|reloading|refreshing|inactive|failed|activating|deactivating|maintenance|unknown) ([a-z-]+) (\d+)$/;
 
@@ -183,7 +183,7 @@ function withoutCut(arg: string): string[] {
 function k0sStatus(record: ProbeRecord): K0sStatus {
     const reason = record.optional("status-silent");
     if (reason !== undefined) return { state: "silent", reason };
-    // They stand at its end; there is no k0s without them.
+    // k0s always prints these fields, at the end of its status, so a missing one means truncated output.
     const isWhole = ["status-version", "status-data-dir", "status-invocation-id"].every(
         (key) => record.one(key) !== "",
     );
@@ -203,8 +203,8 @@ function k0sStatus(record: ProbeRecord): K0sStatus {
 function binary(record: ProbeRecord, status: K0sStatus): K0sBinary | undefined {
     const path = record.optional("binary-path");
     if (path === undefined) return undefined;
-    const told = status.state === "answers" ? status.version : undefined;
-    return { path, version: (record.optional("binary-version") ?? told) || undefined };
+    const reported = status.state === "answers" ? status.version : undefined;
+    return { path, version: (record.optional("binary-version") ?? reported) || undefined };
 }
 
 function caFacts(record: ProbeRecord): CaFacts {
@@ -224,8 +224,8 @@ function readFingerprint(pem: Buffer | undefined): string | undefined {
     }
 }
 
-/** Files and directories that our marker names, unless it came with a copied disk. */
-function putByUs(record: ProbeRecord): string[] {
+/** The files and directories that the marker lists, unless the marker came from a cloned disk. */
+function managedPaths(record: ProbeRecord): string[] {
     const found = marker(record);
     if (found?.put === undefined || found.machineId !== record.one("machine-id")) return [];
     return [...found.put.files, ...found.put.directories];
@@ -233,7 +233,9 @@ function putByUs(record: ProbeRecord): string[] {
 
 function dataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | undefined): DataFacts {
     const log = record.base64("etcd-log-b64");
-    const ours = new Set(namesBelow(dir, [...putByUs(record), ...(kubeletRoot === undefined ? [] : [kubeletRoot])]));
+    const managed = new Set(
+        namesBelow(dir, [...managedPaths(record), ...(kubeletRoot === undefined ? [] : [kubeletRoot])]),
+    );
     return {
         dir,
         ...defined({ kubeletRoot }),
@@ -245,13 +247,13 @@ function dataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | undef
         etcdMember: record.yes("etcd-member"),
         kubeletConf: record.yes("kubelet-conf"),
         foreign: entries(record, "data-entries-b64").filter(
-            (name) => !OWN_ENTRIES.has(name) && !name.startsWith(TEMPORARY_PREFIX) && !ours.has(name),
+            (name) => !OWN_ENTRIES.has(name) && !name.startsWith(TEMPORARY_PREFIX) && !managed.has(name),
         ),
         foreignKubelet: entries(record, "kubelet-entries-b64").filter((name) => !KUBELET_ENTRIES.has(name)),
     };
 }
 
-/** Its text may hold secrets, and is not kept. */
+/** Extracts only the directories, because k0s.yaml may contain secrets. */
 function etcdDirectories(config: Buffer | undefined): readonly string[] | undefined {
     if (config === undefined) return [];
     try {

@@ -62,8 +62,8 @@ export const PROGRAM_NAMES = [
 
 export type ProgramName = (typeof PROGRAM_NAMES)[number];
 
-/** They change nothing, so that it does not matter on which machine they run; the decision made on their answer is bound. */
-const LOOKING: ReadonlySet<ProgramName> = new Set([
+/** These scripts change nothing, so they skip the machine check. Changes that are based on their output are guarded instead. */
+const READ_ONLY: ReadonlySet<ProgramName> = new Set([
     "probe",
     "read-files",
     "exists",
@@ -86,7 +86,7 @@ const LOOKING: ReadonlySet<ProgramName> = new Set([
 ] as const);
 
 export function onlyLooks(name: ProgramName): boolean {
-    return LOOKING.has(name);
+    return READ_ONLY.has(name);
 }
 
 export type ProgramValues = Readonly<Record<string, string>>;
@@ -96,7 +96,7 @@ export interface ProgramResult {
     readonly stdout: Buffer;
 }
 
-/** What the first line begins with. */
+/** The prefix of a script's first line. */
 export const NAME_PREFIX = "# pulumi-mke:";
 const END_OF_VALUES = "# end of values\n";
 const BEGIN = "===== pulumi-mke begin\n";
@@ -112,9 +112,9 @@ const HEARTBEAT =
     "pulumi_mke_heartbeat=$!";
 
 /**
- * The body is a function: a shell runs it only once it has read all of it, so a text cut off on the way does nothing.
- * The program itself reads nothing from the stream it came in. `limitSeconds`: the host ends it by then, with all it
- * started, also when the connection is gone; sshd alone would let it run on.
+ * Wraps the body in a function, which the shell runs only after reading all of it, so that a truncated script does nothing. The body
+ * cannot read the script's own stream. After `limitSeconds`, the host kills the script and its children even if the connection is
+ * gone; sshd would leave them running.
  */
 export function encodeProgram(name: string, values: ProgramValues, body: string, limitSeconds?: number): string {
     return [
@@ -138,7 +138,7 @@ export function encodeProgram(name: string, values: ProgramValues, body: string,
     ].join("\n");
 }
 
-/** undefined: the end was never printed, so the program did not run to its end. */
+/** Returns undefined if the end marker is missing, which means that the script did not complete. */
 export function decodeResult(output: Buffer): ProgramResult | undefined {
     const begin = output.indexOf(BEGIN);
     const end = output.lastIndexOf(END);
@@ -154,7 +154,7 @@ export function hasBegun(output: Buffer): boolean {
     return output.includes(BEGIN);
 }
 
-/** Holds none of the channel's streams, or sshd would wait for it. Group 0 is what this shell and its children are in. */
+/** The watchdog must not hold the channel's streams, or sshd would wait for it. `kill 0` signals this shell's process group. */
 function watchdog(seconds: number): string {
     const sleep = `sleep ${Math.ceil(seconds)} & s=$!; trap 'kill "$s"; exit' TERM; wait "$s" && trap - TERM && kill -TERM 0`;
     return `(${sleep}) </dev/null >/dev/null 2>&1 &\npulumi_mke_watchdog=$!`;

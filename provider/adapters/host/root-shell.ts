@@ -12,11 +12,11 @@ import { whyNoRoot } from "./no-root";
 import { decodeResult, encodeProgram, hasBegun, type ProgramName, type ProgramValues } from "./program";
 import { programBody } from "./scripts";
 
-/** No program answers more; a host that does is broken. */
+/** No script prints this much, so more output indicates a broken host. */
 const MAX_OUTPUT = 16 * 1024 * 1024;
 
 const STDERR_KEPT = 64 * 1024;
-/** Of what a profile prints before a command starts: more than a line that is waited for. */
+/** Bytes of login output to retain while searching for the ready line or the prompt. Must exceed the length of both. */
 const LINE_KEPT = 1024;
 
 /** See `HEARTBEAT` in program.ts. */
@@ -40,7 +40,7 @@ interface RunningTask {
 export class RootShell {
     /** Known once a task has been started: the OpenSSH configuration may determine it. */
     private user = "";
-    /** The first command that gives a password. */
+    /** The first command that sends the sudo password. */
     private first: Promise<RunningTask> | undefined;
 
     constructor(
@@ -54,8 +54,8 @@ export class RootShell {
     }
 
     /**
-     * Runs a program of the vocabulary. An exit code other than 0 is an outcome, not an error. Throws ConnectionError
-     * (retryable) where the end was not seen: the program may have run or not.
+     * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError if completion
+     * was not observed, in which case the script may or may not have run.
      */
     async run(name: ProgramName, values: ProgramValues, stage: string, deadline: Deadline): Promise<ProgramOutcome> {
         const task = await this.start({ kind: "program" }, stage, deadline);
@@ -64,7 +64,7 @@ export class RootShell {
         task.channel.on("data", (chunk: Buffer) => {
             length += chunk.length;
             if (length <= MAX_OUTPUT) stdout.push(chunk);
-            else task.abort.abort(this.tooMuch(stage));
+            else task.abort.abort(this.outputTooLarge(stage));
         });
         task.channel.resume();
         task.channel.end(encodeProgram(name, values, programBody(name), deadline.remaining / 1000));
@@ -82,7 +82,7 @@ export class RootShell {
     async send(path: string, size: number, stage: string, deadline: Deadline): Promise<Readable> {
         const task = await this.start({ kind: "send", path }, stage, deadline);
         const content = new PassThrough();
-        // It may fail before its reader listens, who then finds it failed.
+        // The stream may fail before its reader has attached a listener. The reader still sees the failure.
         content.on("error", () => undefined);
         let seen = 0;
         const counter = new Transform({
@@ -93,15 +93,15 @@ export class RootShell {
             flush: (done) => done(seen === size ? null : this.cutOff(stage)),
         });
         task.abort.promise.catch((error: unknown) => content.destroy(error as Error));
-        // The reader of `content` is told; there is nobody else.
+        // The failure reaches the reader through `content`.
         pipeline(task.channel, counter, content).catch(() => undefined);
         task.channel.end();
         return content;
     }
 
     /**
-     * Streams into a file that a program has begun on the host; fails where it is not there, as on another machine. Answers the
-     * size and sha256 (hex) of what was sent. `total`: how many bytes it will be, for those who are told how far it is.
+     * Uploads into a file that an earlier script has created, and fails if that file is missing, as on a different machine. Returns
+     * the size and SHA-256 of the data sent. `total`: the expected bytes, for progress messages.
      */
     async take(
         path: string,
@@ -125,8 +125,8 @@ export class RootShell {
         });
         task.channel.resume();
         task.abort.promise.catch((error: unknown) => measure.destroy(error as Error));
-        // A program that ends early (the disk is full) reads no more, and the stream would wait for ever.
-        await this.orAbort(task, Promise.race([this.pour(content, measure, task, stage), task.exit]));
+        // A command that exits early, for example on a full disk, stops reading, and the stream would wait forever.
+        await this.orAbort(task, Promise.race([this.pipeContent(content, measure, task, stage), task.exit]));
         const status = await this.orAbort(task, task.exit);
         if (status.code !== 0) {
             throw new CommandError({
@@ -140,12 +140,12 @@ export class RootShell {
         return { size, sha256: hash.digest("hex") };
     }
 
-    private async pour(content: Readable, measure: Transform, task: RunningTask, stage: string): Promise<void> {
+    private async pipeContent(content: Readable, measure: Transform, task: RunningTask, stage: string): Promise<void> {
         try {
             await pipeline(content, measure, task.channel);
         } catch (error) {
             if (error instanceof MkeError) throw error;
-            // The disk is full, or such: the program says it when it ends, unless the content failed us.
+            // Unless the source failed, the remote command reports the cause when it exits.
             if (content.errored === null) return;
             throw new ConnectionError({
                 stage,
@@ -156,7 +156,7 @@ export class RootShell {
         }
     }
 
-    /** A password is given once until it is known to be right: many hosts lock the account of who gives three wrong ones. */
+    /** Other commands wait until the sudo password has been accepted once, because many hosts lock an account after three failures. */
     private async start(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
         this.user ||= await this.endpoint.user(deadline);
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
@@ -177,21 +177,20 @@ export class RootShell {
     }
 
     /**
-     * Waits until the task says that it runs; sudo's prompt is answered on the way. The password is written only while
-     * sudo waits for it, and the program only to a shell that said it is there, so neither can take the other's place:
-     * not with a cached ticket, not with NOPASSWD.
+     * Waits for the task's ready line, and responds to sudo's prompt meanwhile. The password is sent only after the prompt, and the
+     * script only after the ready line, so neither can be read as the other, even with cached credentials or NOPASSWD.
      */
     private async handshake(task: RunningTask, command: CommandLine, ready: string, stage: string): Promise<void> {
         const { channel } = task;
-        let heard = Buffer.alloc(0);
+        let stdoutTail = Buffer.alloc(0);
         let prompts = 0;
-        let asked = "";
+        let stderrTail = "";
         let started: () => void = () => undefined;
         const start = new Promise<void>((resolve) => (started = resolve));
         const onOutput = (chunk: Buffer): void => {
-            const all = Buffer.concat([heard, chunk]);
+            const all = Buffer.concat([stdoutTail, chunk]);
             const at = all.indexOf(`${ready}\n`);
-            heard = all.subarray(-LINE_KEPT);
+            stdoutTail = all.subarray(-LINE_KEPT);
             if (at < 0) return;
             channel.pause();
             channel.off("data", onOutput);
@@ -200,9 +199,9 @@ export class RootShell {
             started();
         };
         const onError = (chunk: Buffer): void => {
-            const all = asked + chunk.toString("latin1");
+            const all = stderrTail + chunk.toString("latin1");
             const at = command.prompt === undefined ? -1 : all.lastIndexOf(command.prompt);
-            asked = at < 0 ? all.slice(-LINE_KEPT) : "";
+            stderrTail = at < 0 ? all.slice(-LINE_KEPT) : "";
             if (at < 0) return;
             prompts += 1;
             if (prompts === 1) channel.write(`${this.sudoPassword ?? ""}\n`);
@@ -212,7 +211,7 @@ export class RootShell {
         channel.stderr.on("data", onError);
         try {
             const ended = task.exit.then((status) => {
-                throw this.noRoot(stage, status, task.stderr.toString(), heard.toString());
+                throw this.noRoot(stage, status, task.stderr.toString(), stdoutTail.toString());
             });
             await this.orAbort(task, Promise.race([start, ended]));
         } catch (error) {
@@ -245,7 +244,7 @@ export class RootShell {
         });
     }
 
-    /** A start file of the login shell waits for input, or sudo for something else than the password. */
+    /** A shell startup file is waiting for input, or sudo is waiting for something other than the password. */
     private notStarted(stage: string): TimeoutError {
         return new TimeoutError({
             stage,
@@ -277,7 +276,7 @@ export class RootShell {
         return new ConnectionError({ stage, host: this.host, what, advice });
     }
 
-    private tooMuch(stage: string): CommandError {
+    private outputTooLarge(stage: string): CommandError {
         return new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" });
     }
 }

@@ -40,7 +40,7 @@ export class UnboundSshHost extends SshView {
     }
 }
 
-/** The same on one machine: what changes something there goes with a guard. */
+/** A host that is bound to one machine. Every change is checked by a MachineGuard. */
 class SshHost extends SshView implements Host {
     readonly material: SshMaterial;
     private readonly guard: MachineGuard;
@@ -99,7 +99,7 @@ class SshHost extends SshView implements Host {
     ): Promise<string> {
         const stage = `copying ${path}`;
         this.requirePlain(path, stage);
-        // It may fail before it is read; the reading will tell.
+        // The stream may fail before it is read. Reading it then reports the error.
         content.on("error", () => undefined);
         const begin = await this.change(
             "upload-begin",
@@ -126,7 +126,7 @@ class SshHost extends SshView implements Host {
             );
             return written.toString().trim();
         } catch (error) {
-            // The next upload removes it too, so that a broken connection leaves nothing for good.
+            // If the connection is broken, the next upload removes the temporary file instead.
             await this.removeFiles([temporary], deadline).catch(() => undefined);
             throw error;
         }
@@ -265,7 +265,7 @@ class SshHost extends SshView implements Host {
         return { ...report, left: linesOf(Buffer.from(rest)) };
     }
 
-    /** Of an answer whose first line is an exit code. */
+    /** Parses output whose first line is an exit code. */
     private exitAndOutput(stage: string, answer: string): { readonly exitCode: number; readonly output: string } {
         const code = /^(\d+)\n/.exec(answer)?.[1];
         if (code === undefined) throw this.unexpected(stage, "unexpected output");

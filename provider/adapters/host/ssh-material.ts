@@ -6,7 +6,7 @@ import type { NodeKind } from "../../model/inputs";
 import type { ProgramName, ProgramValues } from "./program";
 import { lines, linesOf, octal } from "./values";
 
-/** Runs one program of `scripts/`; fails where it does. */
+/** Runs a script from `scripts/`, and throws if it fails. */
 export type RunProgram = (
     name: ProgramName,
     values: ProgramValues,

@@ -17,12 +17,12 @@ import { lines, linesOf, serviceName } from "./values";
 
 const MAX_FILE = 4 * 1024 * 1024;
 
-/** Within this time a host behind a firewall that drops packets would have answered if it could. */
+/** Milliseconds without a response after which a port counts as blocked by a firewall. */
 const REACH_TIME = 5_000;
 
-/** A host over SSH: each method is one program of `scripts/`, or a stream beside one. */
+/** `HostView` over SSH. Each method runs a script from `scripts/` or opens a stream. */
 export abstract class SshView implements HostView {
-    /** As the first look found it; "" before that. */
+    /** Set by the first probe; "" until then. */
     protected machineId = "";
     private readonly files: FileReader;
 
@@ -122,7 +122,7 @@ export abstract class SshView implements HostView {
     }
 
     async reach(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked"> {
-        // The connection to the host itself is not what is tested.
+        // Connect first, so that an SSH failure is not reported as a blocked port.
         await this.endpoint.hostKeyFingerprint(deadline);
         try {
             (await this.endpoint.forward(host, port, deadline.within(REACH_TIME))).destroy();
@@ -152,7 +152,7 @@ export abstract class SshView implements HostView {
         return new Map(answered.filter(([, own]) => own.length > 0));
     }
 
-    /** `guard`: for programs that change the host. */
+    /** `guard` applies only to scripts that change the host. */
     protected async runOn(
         guard: MachineGuard | undefined,
         name: ProgramName,

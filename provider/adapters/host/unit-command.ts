@@ -32,7 +32,7 @@ export function splitCommandLine(line: string): string[] {
     return args.map((arg, index) => (index === 0 ? withoutPrefix(arg) : arg));
 }
 
-/** What a shell makes of a text between double quotes, as OpenRC's `command_args` is. */
+/** Removes the escapes of a double-quoted shell string, such as OpenRC's `command_args`. */
 export function unescaped(text: string): string {
     return text.replace(/\\([\\"$`])/g, "$1");
 }

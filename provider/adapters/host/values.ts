@@ -4,12 +4,12 @@ import type { NodeKind } from "../../model/inputs";
 import type { DirsToEmpty, InstallDirs } from "./index";
 import type { ProgramValues } from "./program";
 
-/** Name of the unit that `k0s install` makes. */
+/** The name of the service that `k0s install` creates. */
 export function serviceName(role: NodeKind): string {
     return `k0s${role}`;
 }
 
-/** Directories as the scripts know them. */
+/** The directories as script variables. */
 export function dirValues({ dataDir, kubeletRootDir }: InstallDirs): ProgramValues {
     return { DATA_DIR: dataDir, KUBELET_ROOT_DIR: kubeletRootDir ?? "" };
 }
@@ -29,19 +29,19 @@ export function valuesToEmpty(dirs: DirsToEmpty, host: string): ProgramValues {
     };
 }
 
-/** A list as the scripts take it: one item a line. Error: an item with a line break. */
+/** Joins a list for a script, one item per line. Throws if an item contains a line break. */
 export function lines(items: readonly string[], host: string): string {
     const broken = items.find((item) => /[\n\r]/.test(item));
     if (broken === undefined) return items.join("\n");
     throw new InputError({ stage: "preparing a command", host, what: `a line break in ${JSON.stringify(broken)}` });
 }
 
-/** `0644`, as the scripts take a mode. */
+/** Formats a file mode for a script, such as `0644`. */
 export function octal(mode: number): string {
     return mode.toString(8).padStart(4, "0");
 }
 
-/** The lines of a script's answer that hold something. */
+/** The non-empty lines of a script's output. */
 export function linesOf(answer: Buffer): string[] {
     return answer
         .toString()

@@ -8,24 +8,21 @@ export interface HostPort {
 }
 
 /**
- * Host and port that join tokens of workers name: the external address, which may bring a port of its own (k0s 1.36.3,
- * APIServerHostPort), else the serving controller's own.
+ * The server in a worker's join token: the external address, which may include a port (k0s 1.36.3, APIServerHostPort), or else the
+ * issuing controller's address.
  */
 export function apiServerOf(config: unknown, helperAddress: string): HostPort {
     const { external, address, port } = apiOf(config);
     return splitHostPort(external ?? address ?? helperAddress, port);
 }
 
-/**
- * The same of controllers. An external address with a port is taken as it is: no join port takes its place (k0s 1.36.3,
- * getExternalURIForPort).
- */
+/** The server in a controller's join token. A port in the external address overrides the join port (k0s 1.36.3, getExternalURIForPort). */
 export function joinServerOf(config: unknown, helperAddress: string): HostPort {
     const { external, address, joinPort } = apiOf(config);
     return splitHostPort(external ?? address ?? helperAddress, joinPort);
 }
 
-/** Host of the external address, without the port that it may bring; undefined where the cluster has none. */
+/** The external address without its port, or undefined if the cluster has none. */
 export function externalHostOf(config: unknown): string | undefined {
     const { external, port } = apiOf(config);
     return external && splitHostPort(external, port).host;
@@ -60,7 +57,7 @@ interface Api {
     readonly joinPort: number;
 }
 
-/** `spec.api` of a k0s node configuration (observed.md 8). Nobody has checked its values: one of another kind counts as none. */
+/** Reads `spec.api` of a k0s node configuration (observed.md 8). It is unvalidated, so a value of the wrong type counts as absent. */
 function apiOf(config: unknown): Api {
     const { externalAddress, address, port, k0sApiPort } = treeOf(specOf(config)["api"]);
     return {

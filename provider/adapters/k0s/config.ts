@@ -15,9 +15,9 @@ export interface JoinerAddresses {
 }
 
 /**
- * The k0s.yaml of a joining controller: the helper's without what belongs to the helper's host (safety.md 17), with the
- * joiner's addresses, and the user's over it, deeply. Lists of the user replace. `spec.api.sans` is kept: it names where
- * the cluster is reached, except for the entries that are marked as the helper's own.
+ * Builds a joining controller's k0s.yaml: the helper's configuration without its host-specific settings (safety.md 17), plus the
+ * joiner's addresses, deep-merged with the user's settings. The user's lists replace existing ones. `spec.api.sans` names the
+ * cluster's endpoints, so it is kept, except for entries that are marked as the helper's own.
  */
 export function configForJoiner(
     helperConfig: unknown,
@@ -46,7 +46,7 @@ function nodeLocal(nodeLocalLoadBalancing: Tree): Tree {
     return { spec: { network: { nodeLocalLoadBalancing } } };
 }
 
-/** What a person should know about the k0s.yaml that such a controller gets, a clause each; never a value. */
+/** Notes for the user about a joining controller's k0s.yaml. They never include configuration values. */
 export function notesForJoiner(helperConfig: unknown, own: JoinerAddresses): string[] {
     const config = structuredClone(isTree(helperConfig) ? helperConfig : {});
     const isUnlisted = lacksUnicastPeer(config, own.address);
@@ -61,16 +61,16 @@ export function notesForJoiner(helperConfig: unknown, own: JoinerAddresses): str
     ];
 }
 
-/** What a controller that joins at this address would take over. */
+/** Determines the configuration that a controller joining at `address` would inherit. */
 interface Joiner {
     readonly helperConfig: unknown;
     readonly address: string;
 }
 
 /**
- * A running controller's own k0s.yaml with the changes of the program's and no other: what the node has of its own stays.
- * `before`: what the program may have had merged into it, several where an earlier change did not end; what it no longer
- * names goes back to what a joining node would have there. The same text where nothing differs.
+ * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the node's other settings. `before`: the values that
+ * may have been merged earlier, several if an update was interrupted. A removed setting reverts to what a joining node would inherit.
+ * Returns the original text if nothing changes.
  */
 export function configAfter(
     own: string | undefined,
@@ -84,7 +84,7 @@ export function configAfter(
     const [sans, shared] = [hostSansIn(start), withHostSans(start, [])];
     const wanted = withoutBalancer(after, shared);
     const dropped = before.reduce<Tree>(
-        (config, earlier) => takeBack(config, base, withoutBalancer(earlier, shared), wanted),
+        (config, earlier) => revertRemoved(config, base, withoutBalancer(earlier, shared), wanted),
         shared,
     );
     const result = withHostSans(merge(dropped, wanted), sans);
@@ -93,8 +93,8 @@ export function configAfter(
 }
 
 /**
- * Settings that the program named earlier and no longer does, and that stay all the same, as paths: the controller that helps
- * has them with the same value, so that nothing tells the program's from the cluster's.
+ * The paths of settings that were removed from `k0sConfig` but stay in effect. The helper has the same values, so they cannot be
+ * distinguished from the cluster's own settings.
  */
 export function keptByCluster(
     joiner: Joiner,
@@ -120,13 +120,13 @@ function baseOf({ helperConfig, address }: Joiner): Tree {
     return treeOf(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
 }
 
-/** What only `earlier` names gets its value from `base`, or goes. */
-function takeBack(config: Tree, base: Tree, earlier: Tree, after: Tree): Tree {
+/** Reverts each setting that only `earlier` has to its value in `base`, or deletes it. */
+function revertRemoved(config: Tree, base: Tree, earlier: Tree, after: Tree): Tree {
     const result: Record<string, unknown> = { ...config };
     for (const [key, value] of Object.entries(earlier)) {
         const [here, wanted] = [result[key], after[key]];
         if (isTree(value) && isTree(here) && (wanted === undefined || isTree(wanted))) {
-            const left = takeBack(here, treeOf(base[key]), value, treeOf(wanted));
+            const left = revertRemoved(here, treeOf(base[key]), value, treeOf(wanted));
             result[key] = Object.keys(left).length === 0 ? base[key] : left;
         } else if (wanted === undefined && isDeepStrictEqual(here, value)) {
             result[key] = base[key];
@@ -136,8 +136,8 @@ function takeBack(config: Tree, base: Tree, earlier: Tree, after: Tree): Tree {
 }
 
 /**
- * The helper's configuration to hand on: what its administrator wrote, with the addresses and ports that are in force. The
- * configuration in force itself also holds the defaults of the helper's version, images for one, which would be pinned.
+ * The configuration that joiners inherit: the helper's file, plus its effective addresses and ports. Copying the whole effective
+ * configuration would pin the defaults of the helper's version, such as images.
  */
 export function handOnConfig(written: unknown, inForce: unknown): unknown {
     if (!isTree(written)) return inForce;

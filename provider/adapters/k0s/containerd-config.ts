@@ -3,7 +3,7 @@ import { isTree, type Tree } from "../tree";
 
 /** Drop-ins that k0s imports; it never writes there itself (k0s 1.27 and later). */
 export const DROP_INS = "/etc/k0s/containerd.d";
-/** k0s writes it anew at each start while its first line says so. */
+/** k0s regenerates this file at every start, as long as its first line is `MANAGED`. */
 export const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
 /** Where containerd 2 looks when no configuration names other directories. */
 export const DEFAULT_HOSTS_DIRECTORIES: readonly string[] = ["/etc/containerd/certs.d", "/etc/docker/certs.d"];
@@ -11,9 +11,9 @@ export const DEFAULT_HOSTS_DIRECTORIES: readonly string[] = ["/etc/containerd/ce
 const MANAGED = "# k0s_managed=true";
 const FILE_KEYS = new Set(["ca", "client", "ca_file", "cert_file", "key_file"]);
 
-/** What a containerd configuration, or a `hosts.toml`, says about registries. */
+/** The registry settings in a containerd configuration or a `hosts.toml`. */
 export interface RegistrySettings {
-    /** Line at which it is no TOML; nothing else is known of it then. */
+    /** The line of a TOML syntax error. If set, the other fields are empty. */
     readonly brokenAt?: number;
     /** It has a registry table or names hosts directories. */
     readonly hasRegistries: boolean;
@@ -29,7 +29,7 @@ export async function registrySettings(file: string, content: string): Promise<R
     try {
         return settingsIn(file, parse(content, { integersAsBigInt: "asNeeded" }));
     } catch (error) {
-        // Its message quotes the file, and a file of the old form holds passwords.
+        // Drop the parser's message: it quotes the file, which contains passwords in the legacy format.
         if (!(error instanceof TomlError)) throw error;
         return { brokenAt: error.line, hasRegistries: false, hostsDirectories: [], files: [] };
     }
@@ -50,12 +50,11 @@ function settingsIn(file: string, settings: Tree): RegistrySettings {
     };
 }
 
-/** Its first line says that k0s manages it. */
 export function isManagedByK0s(content: string): boolean {
     return content.split("\n", 1)[0]?.trim() === MANAGED;
 }
 
-/** Of all tables in it, however deep: dotted keys nest them without end, so that nothing here calls itself. */
+/** The entries of all nested tables. Iterative, because dotted keys can nest deeply enough to overflow the stack. */
 function assignments(settings: Tree): (readonly [key: string, value: unknown])[] {
     const found: (readonly [string, unknown])[] = [];
     const tables: unknown[] = [settings];
@@ -67,7 +66,7 @@ function assignments(settings: Tree): (readonly [key: string, value: unknown])[]
     return found;
 }
 
-/** A string, or those in a list of strings and pairs. */
+/** Flattens a string, or a list of strings and pairs. */
 function strings(value: unknown): string[] {
     if (Array.isArray(value)) return value.flatMap(strings);
     return typeof value === "string" && value !== "" ? [value] : [];

@@ -10,7 +10,7 @@ export function encryptionPathIn(config: unknown): string | undefined {
     return referencesIn(config).find(({ from }) => from.endsWith(".encryption-provider-config"))?.path;
 }
 
-/** Empty if the text is no EncryptionConfiguration. */
+/** Empty if the text is not an EncryptionConfiguration. */
 export function encryptionKeysIn(text: string): EncryptionKeys {
     const keys = new Map<string, EncryptionKey[]>();
     for (const { resources, providers } of listOf(treeOf(parsed(text))["resources"]).map(treeOf))

@@ -2,8 +2,8 @@ import type { NodeSettings } from "../../model/host";
 import { splitFlag } from "../../model/flags";
 
 /**
- * What k0s says of settings that it does not accept, without the program's values: any of them may be a secret, and Pulumi does
- * not tell which. k0s quotes a value beside the name of its field or flag (k0s 1.36.3, observed), which is left.
+ * Redacts the user's values from a k0s validation error, because Pulumi does not reveal which of them are secrets. k0s 1.36.3 quotes
+ * each value next to the name of its field or flag, and that name is kept.
  */
 export function withoutValues(
     words: string,
@@ -14,7 +14,7 @@ export function withoutValues(
     return words.replace(/"(?:[^"\\\n]|\\.)*"/g, (text) => (quoted.has(text) ? '"…"' : text));
 }
 
-/** A list in one flag is read part by part. */
+/** k0s may quote a single element of a list-valued flag. */
 function partsOf(value: string): string[] {
     return [value, ...value.split(/[,\s]+/), ...value.split(/[,=\s]+/)];
 }

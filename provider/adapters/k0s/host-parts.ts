@@ -5,17 +5,17 @@ import { rawArgsIn, withValue } from "../../model/raw-args";
 
 type Tree = Record<string, unknown>;
 
-/** What an argument is for another host: its value, or undefined where it has none there. */
+/** Maps an argument to its value for another host, or to undefined if it must be dropped. */
 type Rule = (name: string, value: string) => string | undefined;
 
-/** etcd arguments that name this host or its moment of joining; k0s works them out for each host. */
+/** etcd arguments that are specific to one host or its join. k0s computes them for each host. */
 const HOST_ETCD_ARGS = /^(name|listen-.*|advertise-.*|initial-.*)$/;
 /** Addresses that mean the same on every host. */
 const ON_EVERY_HOST = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
 /**
- * A controller's k0s.yaml without what belongs to its host (safety.md 17). `dropped`: the settings that were left out, or kept
- * in part, as paths. The configuration that is given is changed.
+ * Removes or rewrites the host-specific settings of a controller's k0s.yaml, in place (safety.md 17). `dropped`: the paths of the
+ * settings that were wholly or partly removed.
  */
 export function takeHostParts(config: Tree, ownAddress: string): { readonly dropped: readonly string[] } {
     const { api, storage, network } = treeOf(config["spec"]);
@@ -23,12 +23,12 @@ export function takeHostParts(config: Tree, ownAddress: string): { readonly drop
         ...changeArgs(api, "spec.api", apiRule),
         ...changeArgs(treeOf(storage)["etcd"], "spec.storage.etcd", etcdRule),
     ];
-    listenAt(api, ownAddress);
-    for (const instance of unicastInstances(network)) speakFrom(instance, ownAddress);
+    setBindAddress(api, ownAddress);
+    for (const instance of unicastInstances(network)) setUnicastSource(instance, ownAddress);
     return { dropped };
 }
 
-/** Directories in which etcd's arguments have it keep its data, sorted; the data directory of k0s is none of them. */
+/** The custom data directories that etcd's arguments set, sorted. k0s's default directory is not included. */
 export function etcdDirectoriesIn(config: unknown, flags: readonly string[] = ["data-dir", "wal-dir"]): string[] {
     const { extraArgs, rawArgs } = treeOf(treeOf(treeOf(treeOf(config)["spec"])["storage"])["etcd"]);
     const given = [
@@ -39,15 +39,15 @@ export function etcdDirectoriesIn(config: unknown, flags: readonly string[] = ["
     return [...new Set(found.filter((path) => path.startsWith("/")))].sort();
 }
 
-/** True where keepalived's peers are listed, and that address is not among them. */
+/** True if keepalived uses unicast and does not list this address. */
 export function lacksUnicastPeer(config: unknown, address: string): boolean {
     return unicastInstances(treeOf(treeOf(config)["spec"])["network"]).some(
-        (instance) => !shareAddress(speakers(instance), [address]),
+        (instance) => !shareAddress(unicastAddresses(instance), [address]),
     );
 }
 
 const etcdRule: Rule = (name, value) => {
-    // k0s looks into its own directory to know whether it has joined (controller.go, 1.36.3): it would join at every start.
+    // k0s checks its default etcd directory to see whether it has joined (controller.go, 1.36.3), so it would rejoin at every start.
     if (name === "data-dir") return undefined;
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
@@ -57,8 +57,8 @@ const etcdRule: Rule = (name, value) => {
 
 const apiRule: Rule = (name, value) => (name === "advertise-address" ? undefined : value);
 
-/** API servers that listen on one address alone do so on every controller, each on its own. */
-function listenAt(api: unknown, ownAddress: string): void {
+/** If the API server binds to a host-specific address, replaces that with the new controller's address. */
+function setBindAddress(api: unknown, ownAddress: string): void {
     const ownOf = (address: string): string => (ON_EVERY_HOST.test(address) ? address : ownAddress);
     const { extraArgs, rawArgs } = treeOf(api) as Tree;
     const bound = treeOf(extraArgs)["bind-address"];
@@ -99,22 +99,22 @@ function hostOf(url: string): string {
     return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : "";
 }
 
-/** keepalived speaks from its own address to all others: k0s takes none that is its own among the peers (cplb.go, 1.36.3). */
-function speakFrom(instance: Tree, ownAddress: string): void {
-    const others = speakers(instance);
+/** Makes this host keepalived's unicast source and all others its peers. k0s rejects a source that is also a peer (cplb.go, 1.36.3). */
+function setUnicastSource(instance: Tree, ownAddress: string): void {
+    const others = unicastAddresses(instance);
     instance["unicastSourceIP"] = ownAddress;
     instance["unicastPeers"] = [...new Set(others)].filter(
         (address) => normalAddress(address) !== normalAddress(ownAddress),
     );
 }
 
-/** Peers, and the one that the configuration was written for. */
-function speakers(instance: Tree): string[] {
+/** The instance's peers and its source address. */
+function unicastAddresses(instance: Tree): string[] {
     const source = instance["unicastSourceIP"];
     return [...peersOf(instance), ...(typeof source === "string" ? [source] : [])];
 }
 
-/** Those of keepalived's instances that do not use multicast. */
+/** The VRRP instances that use unicast. */
 function unicastInstances(network: unknown): Tree[] {
     const { keepalived } = treeOf(treeOf(network)["controlPlaneLoadBalancing"]);
     const { vrrpInstances } = treeOf(keepalived);

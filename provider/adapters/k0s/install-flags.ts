@@ -8,9 +8,8 @@ const KUBELET_EXTRA_ARGS = "--kubelet-extra-args=";
 const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
 /**
- * The flags of `k0s install controller|worker` for a joining node, in the order they end up in the unit. What the user
- * wrote comes last; `--kubelet-extra-args` is merged, because k0s takes the flag once (observed.md 8). `more`: what
- * the cluster asks of its nodes.
+ * The flags of `k0s install controller|worker` for a joining node, in the unit's order. The user's flags come last.
+ * `--kubelet-extra-args` is merged, because k0s accepts it only once (observed.md 8). `more`: flags that the cluster requires.
  */
 export function installFlags(inputs: NodeInputs, peerAddress: string, more: readonly string[] = []): string[] {
     const own = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));

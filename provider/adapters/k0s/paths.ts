@@ -1,4 +1,4 @@
-/** Where we put what k0s reads (observed.md 8); both are also k0sctl's choices. */
+/** The paths of k0s's configuration and join token (observed.md 8). k0sctl uses the same paths. */
 export const CONFIG_PATH = "/etc/k0s/k0s.yaml";
 export const TOKEN_PATH = "/etc/k0s/k0stoken";
 

@@ -8,17 +8,17 @@ export interface FileReference {
     readonly path: string;
     /** Where it is named: `spec.api.extraArgs.audit-policy-file`, or the file that names it. */
     readonly from: string;
-    /** `input`: read at start. `output`: written by the program. `unknown`: its name does not tell. */
+    /** `input`: read at startup. `output`: written by the component. `unknown`: not evident from the argument's name. */
     readonly use: "input" | "output" | "unknown";
 }
 
-/** Arguments that name what the program itself writes or makes. */
+/** Arguments that name a path which the component writes. */
 const OUTPUTS = /(^|-)(log-path|log-file|log-dir|cert-dir|data-dir|wal-dir)$/;
-/** Arguments that name a file to be read, by the endings that the Kubernetes programs and etcd use. */
+/** Arguments that name an input file, recognised by the suffixes that Kubernetes and etcd use. */
 const INPUTS = /(^|-)(file|config|kubeconfig|ca|cafile|cert|certfile|key|keyfile|certificate|authority|policy)$/;
 /** Fields of k0s.yaml that name a file. */
 const FILE_FIELD = /^((ca|cert|key|clientCert|clientKey)File|configTemplate(VRRP|VS))$/;
-/** Arguments that hold names in etcd or of URLs. */
+/** Arguments whose values are etcd key prefixes or URL paths, not files. */
 const NO_FILES = /(^|-)(prefix|paths?)$/;
 /** Components whose arguments are read inside pods: kube-proxy, kube-router. */
 const IN_PODS = "spec.network";
@@ -39,11 +39,11 @@ const INNER_FIELDS = new Set([
     "keyFile",
 ]);
 
-/** In `<data-dir>/pki`: what k0s brings along in a join or makes itself (k0s 1.36.3, its source). */
+/** Files in `<data-dir>/pki` that k0s fetches or generates during a join (from the source of k0s 1.36.3). */
 const K0S_PKI =
     /^(etcd\/.*|(ca|front-proxy-ca|front-proxy-client|admin|konnectivity|ccm|scheduler|server|k0s-api|apiserver-[a-z-]+)\.(crt|key|conf)|sa\.(key|pub)|(admin|ccm|scheduler|konnectivity)\.conf)$/;
 
-/** All absolute paths among the arguments and the file fields of a k0s.yaml, parsed; each once, sorted. */
+/** The absolute paths in the arguments and file fields of a parsed k0s.yaml, deduplicated and sorted. */
 export function referencesIn(config: unknown): FileReference[] {
     const found = new Map<string, FileReference>();
     collect(config, "", (reference) => {
@@ -52,7 +52,7 @@ export function referencesIn(config: unknown): FileReference[] {
     return [...found.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** k0s makes it while it joins, or it exists only while something runs. */
+/** True for files that k0s creates during a join, and for runtime files. */
 export function isMadeByK0s(path: string, dataDir: string): boolean {
     if (/^\/(run|var\/run)\//.test(path)) return true;
     const pki = `${dataDir}/pki/`;
@@ -103,7 +103,7 @@ function filesOfNamedKeys(value: string): string {
         .join(",");
 }
 
-/** Some take lists. */
+/** Some arguments take comma-separated lists. */
 function addPaths(value: unknown, add: (path: string) => void): void {
     if (typeof value !== "string") return;
     for (const part of value.split(",")) if (part.startsWith("/")) add(posix.normalize(part));

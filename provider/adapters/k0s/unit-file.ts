@@ -17,8 +17,8 @@ const COMMANDS: Readonly<Record<Init, RegExp>> = {
 };
 
 /**
- * argv of the service in this file, without the program; undefined where it has no single line with a command that can be
- * exchanged. Whole, where the host probe cuts what may be secret.
+ * The service's arguments, without the binary. Undefined unless the file has exactly one single-line command. Unlike the host probe,
+ * this does not redact secrets.
  */
 export function argumentsIn(content: string, init: Init): string[] | undefined {
     const command = commandIn(content, init);
@@ -27,20 +27,20 @@ export function argumentsIn(content: string, init: Init): string[] | undefined {
     return init === "systemd" ? args.slice(1) : args;
 }
 
-/** The same file with other arguments; nothing else in it changes, nor does the spelling of those that stay. */
+/** Replaces the service's arguments. The rest of the file, and the quoting of unchanged arguments, are preserved. */
 export function withArguments(content: string, init: Init, args: readonly string[]): string {
     const command = commandIn(content, init) ?? "";
     const spelled = wordsIn(command);
     const program = init === "systemd" ? spelled.slice(0, 1) : [];
     const known = new Map(spelled.slice(program.length).map((word) => [splitAs(init, word)[0] ?? "", word]));
     const words = [...program, ...args.map((arg) => known.get(arg) ?? QUOTES[init](arg))];
-    // A function: `$` means something in a replacement's text.
+    // Use a callback, because `$` is special in a replacement string.
     return content.replace(COMMANDS[init], (_line, before: string, _command: string, after: string) => {
         return `${before}${words.join(" ")}${after}`;
     });
 }
 
-/** As `k0s install` writes an argument; what would mean something to the reader is escaped besides. */
+/** Quotes an argument as `k0s install` does, and also escapes the init system's special characters. */
 const QUOTES: Readonly<Record<Init, (arg: string) => string>> = {
     systemd: (arg) =>
         arg
@@ -55,7 +55,7 @@ function splitAs(init: Init, command: string): string[] {
     return splitCommandLine(init === "systemd" ? command : unescaped(command));
 }
 
-/** An argument as it is written into a unit: nothing in it means anything to systemd. */
+/** Escapes an argument so that systemd reads it literally. */
 export function wordOfUnit(arg: string): string {
     return QUOTES.systemd(arg);
 }
@@ -63,11 +63,11 @@ export function wordOfUnit(arg: string): string {
 function commandIn(content: string, init: Init): string | undefined {
     const lines = [...content.matchAll(COMMANDS[init])];
     const command = lines[0]?.groups?.["command"];
-    // A line that goes on is not one to exchange.
+    // A command with a line continuation cannot be replaced.
     return lines.length !== 1 || /(^|[^\\])(\\\\)*\\$/.test(command ?? "") ? undefined : command;
 }
 
-/** The words of a command, each as it is spelled. */
+/** Splits a command into words, keeping their quotes and escapes. */
 function wordsIn(command: string): string[] {
     return command.match(/(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^\s"'\\])+/g) ?? [];
 }

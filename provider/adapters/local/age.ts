@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { ReadableStream } from "node:stream/web";
 import { promisify } from "node:util";
 
-/** As `age` has it: a second of work and 256 MiB for each guess. */
+/** The default of `age`: each guess costs about one second and 256 MiB. */
 const WORK_FACTOR = 18;
 const LABEL = "age-encryption.org/v1/scrypt";
 const BLOCK_SIZE = 8;
@@ -26,15 +26,12 @@ const deriveKey = promisify(
     ) => scrypt(password, salt, length, options, done),
 );
 
-/**
- * The content, encrypted with a passphrase in the format of `age` (age-encryption.org/v1), chunk by chunk as it is read. Errors
- * of `content` come through as they are.
- */
+/** Encrypts a stream with a passphrase in the `age` format (age-encryption.org/v1). Errors of `content` are passed on unchanged. */
 export async function encryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
     // An ES module, which CommonJS can only load like this.
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
-    // The library's own way to a key is JavaScript and holds up everything else in this process for seconds.
+    // The library's own key derivation is pure JavaScript, and would block the event loop for seconds.
     const salt = randomBytes(16);
     const key = await keyFrom(passphrase, salt, WORK_FACTOR);
     encrypter.addRecipient({
@@ -42,13 +39,13 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
             new Stanza(["scrypt", unpadded(salt), String(WORK_FACTOR)], new Uint8Array(seal(key, fileKey))),
         ],
     });
-    // A stream that failed meanwhile would be taken for an empty one.
+    // A stream that has already failed would be read as empty.
     if (content.destroyed) throw content.errored ?? new Error("the content ended early");
     const encrypted = await encrypter.encrypt(pulled(content));
     return Readable.fromWeb(encrypted as ReadableStream);
 }
 
-/** The reverse. Fails on a wrong passphrase; the stream fails if the content is damaged or incomplete. */
+/** Throws if the passphrase is wrong. The returned stream fails if the content is damaged or incomplete. */
 export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, passphrase: string): Promise<Readable> {
     const { Decrypter } = await import("age-encryption");
     const decrypter = new Decrypter();
@@ -89,7 +86,7 @@ function keyFrom(passphrase: string, salt: Buffer, workFactor: number): Promise<
     return deriveKey(passphrase, Buffer.concat([Buffer.from(LABEL), salt]), 32, options);
 }
 
-/** The key seals this one file key, so that its nonce is zero. */
+/** A zero nonce is safe, because the key encrypts only this one file key. */
 function seal(key: Buffer, fileKey: Uint8Array): Buffer {
     const cipher = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
     return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);

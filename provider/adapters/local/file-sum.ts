@@ -4,10 +4,10 @@ import { resolve } from "node:path";
 
 const CHUNK = 1024 * 1024;
 
-/** By path, size and time of change: many nodes get one file. */
+/** Cached by path, size and modification time, because many nodes receive the same file. */
 const sums = new Map<string, Promise<string>>();
 
-/** SHA-256 of a file on this machine, hexadecimal; read once until it changes. Throws at once where there is no such file. */
+/** The hexadecimal SHA-256 of a local file, cached until the file changes. Throws synchronously if the file does not exist. */
 export function sumOfFile(path: string): Promise<string> {
     const { size, mtimeMs } = statSync(path);
     const key = `${resolve(path)} ${size} ${mtimeMs}`;
@@ -15,7 +15,7 @@ export function sumOfFile(path: string): Promise<string> {
     if (known !== undefined) return known;
     const sum = read(path);
     sums.set(key, sum);
-    // It may be readable the next time.
+    // Do not cache a failure.
     sum.catch(() => sums.delete(key));
     return sum;
 }

@@ -6,10 +6,10 @@ import { pipeline } from "node:stream/promises";
 import { LocalFileError, messageOf, MkeError } from "../../basics/errors";
 
 const PARTIAL = /^\.pulumi-mke-[0-9a-f]{16}\.partial$/;
-/** Whoever writes one touches it all the time; one that lay still for so long is nobody's. Milliseconds. */
+/** A partial file that is unmodified for this many milliseconds is abandoned, because an active writer updates it continuously. */
 const ABANDONED = 60 * 60 * 1000;
 
-/** A directory on the machine that runs Pulumi, into which whole new files are put. `setting`: the input that names it. */
+/** A local directory in which new files are created atomically. `setting`: the input that names it. */
 export class LocalDirectory {
     readonly path: string;
 
@@ -21,7 +21,7 @@ export class LocalDirectory {
         this.path = resolve(path);
     }
 
-    /** Makes it (0700) where it is missing, and removes what killed processes left. */
+    /** Creates the directory (0700) if necessary, and removes the partial files of killed processes. */
     async prepare(): Promise<void> {
         try {
             await mkdir(this.path, { recursive: true, mode: 0o700 });
@@ -39,14 +39,15 @@ export class LocalDirectory {
     }
 
     /**
-     * Writes a new file (0600): under a temporary name, then, whole and on the disk, under its own. Fails where a file of that
-     * name exists, and leaves nothing behind when it fails. Errors of `content` come through as they are.
+     * Writes a new file (0600) under a temporary name, syncs it, and links it to its final name. Fails if that name exists, and leaves
+     * nothing behind on failure. Errors of `content` are passed on unchanged.
      */
     async put(name: string, content: Readable): Promise<string> {
         const final = join(this.path, name);
         const temporary = join(this.path, `.pulumi-mke-${randomBytes(8).toString("hex")}.partial`);
         try {
-            // It may fail before anybody reads; and a file that is still being opened could outlive its removal below.
+            // The stream may fail before it is read. Open the file first, because a pending open could recreate it after the removal
+            // below.
             content.on("error", () => undefined);
             const file = await open(temporary, "wx", 0o600);
             if (content.errored !== null) {

@@ -3,17 +3,17 @@ import { Readable } from "node:stream";
 import { LocalFileError, messageOf } from "../../basics/errors";
 
 const CHUNK = 1024 * 1024;
-/** Chunks that are held for those who come after: so many MiB apart may two hosts be that cost one reading. */
-const HELD = 64;
+/** Readers that are at most this many chunks apart share one read from disk. */
+const CACHED_CHUNKS = 64;
 
 /**
- * A file that many read at the same time, each at its own pace: who comes to a chunk that another one has just read has it from
- * memory. Of a file of several GB no more than the last chunks are held.
+ * A file with concurrent readers, each at its own pace. Only the most recent chunks are cached, so memory stays bounded for files of
+ * several GB.
  */
 export class SharedFile {
     private readonly chunks = new Map<number, Promise<Buffer>>();
 
-    /** `readAt`: the next bytes from that place; shorter than a chunk only at the end. */
+    /** `readAt` may return fewer than `length` bytes only at the end of the file. */
     constructor(private readonly readAt: (position: number, length: number) => Promise<Buffer>) {}
 
     read(): Readable {
@@ -29,12 +29,12 @@ export class SharedFile {
     }
 
     private chunk(index: number): Promise<Buffer> {
-        const held = this.chunks.get(index);
-        if (held !== undefined) return held;
+        const cached = this.chunks.get(index);
+        if (cached !== undefined) return cached;
         const chunk = this.readAt(index * CHUNK, CHUNK);
         this.chunks.set(index, chunk);
         const [oldest] = this.chunks.keys();
-        if (oldest !== undefined && this.chunks.size > HELD) this.chunks.delete(oldest);
+        if (oldest !== undefined && this.chunks.size > CACHED_CHUNKS) this.chunks.delete(oldest);
         return chunk;
     }
 }
@@ -45,10 +45,10 @@ interface Opened {
     readers: number;
 }
 
-/** By path, while somebody reads it. */
+/** The files that currently have readers, by path. */
 const opened = new Map<string, Opened>();
 
-/** Hands over a file of this machine, with its size; all who read it at the same time share the reading. `stage`: of errors. */
+/** Calls `use` with a local file's size and content. Concurrent callers share the reads. `stage` is for error messages. */
 export async function readShared<T>(
     path: string,
     stage: string,

@@ -8,8 +8,8 @@ import { LocalFileError, messageOf, MkeError } from "../../basics/errors";
 import { SharedFile } from "./shared-file";
 
 /**
- * What comes in once and is read by many, each at its own pace and from the start, also while it still comes. It lies in a file of
- * this machine that has no name, so that nothing is left of it when this process ends.
+ * Buffers a stream for several readers, each of which reads from the start at its own pace, even while data is still arriving. The
+ * buffer is an unlinked temporary file, so nothing remains when the process exits.
  */
 export class Spool {
     private written = 0;
@@ -22,9 +22,9 @@ export class Spool {
         private readonly stage: string,
     ) {}
 
-    /** `stage`: of the error where this machine has no place for it. */
+    /** `stage` is for the error if the temporary file cannot be written. */
     static async of(content: Readable, stage: string): Promise<Spool> {
-        // It may fail before it is read; the reading will tell.
+        // The stream may fail before it is read. Reading it then reports the error.
         content.on("error", () => undefined);
         const path = join(tmpdir(), `pulumi-mke-${randomBytes(8).toString("hex")}`);
         try {
@@ -34,16 +34,16 @@ export class Spool {
             return spool;
         } catch (error) {
             content.destroy();
-            throw noPlace(error, stage);
+            throw cannotWrite(error, stage);
         }
     }
 
-    /** Fails with the error of what came in, where that ended early. */
+    /** The returned stream fails with the source's error if the source ended early. */
     read(): Readable {
         return this.shared.read();
     }
 
-    /** Nobody reads it any more. */
+    /** Call after the last reader has finished. */
     async close(): Promise<void> {
         this.end ??= { error: new Error("the transfer was cancelled") };
         await this.file.close();
@@ -59,13 +59,13 @@ export class Spool {
             }
             this.end ??= {};
         } catch (error) {
-            this.end ??= { error: error instanceof MkeError ? error : noPlace(error, this.stage) };
+            this.end ??= { error: error instanceof MkeError ? error : cannotWrite(error, this.stage) };
         } finally {
             this.news.emit("news");
         }
     }
 
-    /** Waits until so much has come, or all there is. */
+    /** Waits until the range has arrived or the source has ended. */
     private async readAt(position: number, length: number): Promise<Buffer> {
         while (this.end === undefined && this.written < position + length) await once(this.news, "news");
         if (this.end?.error !== undefined) throw this.end.error;
@@ -74,7 +74,7 @@ export class Spool {
     }
 }
 
-function noPlace(cause: unknown, stage: string): LocalFileError {
+function cannotWrite(cause: unknown, stage: string): LocalFileError {
     return new LocalFileError({
         stage,
         what: `cannot write a temporary file in ${tmpdir()} on this machine: ${messageOf(cause)}`,

@@ -18,19 +18,19 @@ export interface Place {
     readonly column: number;
 }
 
-/** Names and numbers that lead to a value. */
+/** The keys and indexes that lead to a value. */
 export type Path = readonly (string | number)[];
 
-/** One document of a text that people write. */
+/** One document of a user's YAML file. */
 export interface YamlDocument {
     readonly value: unknown;
     /** The same with every scalar except null as the string that was written: `0644` is "0644", `1.10` is "1.10". */
     readonly verbatim: unknown;
-    /** Of what the path leads to, or of the last part of the way that is there. */
+    /** The position of the value at this path, or of its nearest existing ancestor. */
     readonly placeOf: (path: Path) => Place;
 }
 
-/** A text that is no YAML. The words hold nothing of the text, in which there may be keys. */
+/** A YAML syntax error. The message never quotes the input, which may contain keys. */
 export class YamlMistake extends Error {
     constructor(
         what: string,
@@ -59,7 +59,7 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
         });
     } catch (error) {
         if (!(error instanceof YAMLParseError)) throw error;
-        throw new YamlMistake(wordsOf(error.message), placeAt(error.pos[0]));
+        throw new YamlMistake(withoutQuotedInput(error.message), placeAt(error.pos[0]));
     }
 }
 
@@ -78,7 +78,7 @@ function valueOf(document: Document): unknown {
     }
 }
 
-function wordsOf(message: string): string {
+function withoutQuotedInput(message: string): string {
     return message.split(/: ?["']|["'`]/, 1)[0]?.trim() ?? message;
 }
 

@@ -3,16 +3,16 @@ import { once } from "node:events";
 import { posix } from "node:path";
 import type { Readable, Writable } from "node:stream";
 
-/** What was read of an archive, after all of it was read. */
+/** The result of reading an archive to its end. */
 export interface Extracted {
     readonly found: boolean;
-    /** Of the archive as it came, `sha256:<hex>`. */
+    /** The digest of the archive as received, `sha256:<hex>`. */
     readonly digest: string;
 }
 
 /**
- * Writes the first file of that name, in whatever folder, of a tar archive (gzip or plain) into a stream, which it does not
- * end. Fails when the archive cannot be read or is none, and when `into` is closed early.
+ * Pipes the first file with this base name from a plain or gzipped tar archive to `into`, without ending that stream. Throws if the
+ * archive is unreadable or invalid, or if `into` closes early.
  */
 export async function extractFile(archive: Readable, name: string, into: Writable): Promise<Extracted> {
     const { Parser } = await import("tar");

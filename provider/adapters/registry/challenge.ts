@@ -1,10 +1,10 @@
 /** What a registry asks for in `WWW-Authenticate`. */
 export type Challenge =
     | { readonly scheme: "basic" }
-    /** A token from there, asked for with the service and scope that the registry named. */
+    /** `tokenUrl` includes the service and scope that the registry specified. */
     | { readonly scheme: "bearer"; readonly tokenUrl: URL };
 
-/** undefined: no challenge, or one of another kind. */
+/** Returns undefined if the header is missing or its scheme is unsupported. */
 export function parseChallenge(header: string | undefined): Challenge | undefined {
     const [, scheme = "", rest = ""] = /^\s*(\w+)\s*(.*)$/s.exec(header ?? "") ?? [];
     if (scheme.toLowerCase() === "basic") return { scheme: "basic" };
@@ -23,7 +23,7 @@ export function parseChallenge(header: string | undefined): Challenge | undefine
     return { scheme: "bearer", tokenUrl };
 }
 
-/** Token servers use one of two names for it. */
+/** Token servers return either `token` or `access_token`. */
 export function bearerToken(answer: unknown): string | undefined {
     const { token, access_token: accessToken } = (answer ?? {}) as { token?: unknown; access_token?: unknown };
     return [token, accessToken].find((one): one is string => typeof one === "string" && one !== "");

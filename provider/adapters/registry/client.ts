@@ -8,10 +8,10 @@ import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/err
 import { bearerToken, type Challenge, parseChallenge } from "./challenge";
 import type { RegistryLogin } from "./docker-config";
 
-/** How to read from a registry; without a login it is asked anonymously. */
+/** Credentials and trust for a registry. Without `login`, access is anonymous. */
 export interface RegistryAccess {
     readonly login: RegistryLogin | undefined;
-    /** PEM, trusted beside the authorities that Node knows. */
+    /** PEM, trusted in addition to Node.js's built-in CAs. */
     readonly ca: string | undefined;
 }
 
@@ -32,16 +32,13 @@ const MAX_REDIRECTS = 3;
 const UNAUTHORIZED = 401;
 const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
-/** Names of images that leave the registry out mean Docker Hub, which serves under another name. */
+/** Docker Hub's API is served under a different host name than its images use. */
 const SERVED_BY: Readonly<Record<string, string>> = { "docker.io": "registry-1.docker.io" };
 
-/**
- * Reads from one registry by the OCI distribution protocol, over HTTPS only. The login stays in this process: redirects to
- * where a registry keeps its blobs are followed without it.
- */
+/** A read-only OCI distribution client for one registry, over HTTPS only. Credentials are not forwarded on redirects to other hosts. */
 export class Registry {
     private authorization: string | undefined;
-    /** Made once: reading all authorities takes a tenth of a second. */
+    /** Created once, because loading all CAs takes 0.1 s. */
     private readonly trust: SecureContext | undefined;
 
     constructor(
@@ -54,7 +51,7 @@ export class Registry {
         this.trust = ca === undefined ? undefined : createSecureContext({ ca: [...rootCertificates, ca] });
     }
 
-    /** By tag or digest; what comes under a digest is compared with it. */
+    /** Fetches a manifest by tag or digest. A digest is verified. */
     async manifest(repository: string, reference: string, deadline: Deadline): Promise<Document> {
         const url = this.url(repository, "manifests", reference);
         const response = await this.get(url, MANIFEST_TYPES, deadline);
@@ -66,7 +63,7 @@ export class Registry {
         return { digest, content: this.parsed(body, url) };
     }
 
-    /** The content as it comes; whoever reads it compares it with the digest. */
+    /** Streams a blob. The caller must verify its digest. */
     async blob(repository: string, digest: string, deadline: Deadline): Promise<Readable> {
         return this.get(this.url(repository, "blobs", digest), "*/*", deadline);
     }
@@ -102,7 +99,7 @@ export class Registry {
         }
     }
 
-    /** By what the registry asks for: the login itself, or a token that its token server gives for it. */
+    /** Responds to the registry's challenge with basic credentials, or with a token from its token server. */
     private async authorize(challenge: Challenge | undefined, url: URL, deadline: Deadline): Promise<void> {
         const { login } = this.access;
         const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString("base64")}`;
@@ -126,7 +123,7 @@ export class Registry {
             headers,
             signal: AbortSignal.timeout(Math.max(1, Math.ceil(deadline.remaining))),
             ...(this.trust && { secureContext: this.trust }),
-            // A connection of its own: nothing is left open when the artifact is read.
+            // Do not pool the connection, so that nothing stays open after the download.
             agent: false as const,
         };
         return new Promise((resolve, reject) => {
@@ -207,7 +204,7 @@ function reasonIn(text: string): string {
         const [first] = errors ?? [];
         if (typeof first?.message === "string") return first.message;
     } catch {
-        // not JSON: proxies answer in HTML
+        // Not JSON: proxies respond with HTML.
     }
     return "";
 }

@@ -7,10 +7,7 @@ export interface RegistryLogin {
     readonly password: string;
 }
 
-/**
- * The login for a registry from the content of a `.dockerconfigjson`; undefined where it has none. The content is secret, so
- * that nothing of it gets into an error.
- */
+/** A registry's credentials from a `.dockerconfigjson`, if it has any. The content is secret and must never appear in an error. */
 export function loginFrom(dockerConfig: string, registry: string): RegistryLogin | undefined {
     const auths = Object.entries(treeOf(parsed(dockerConfig)["auths"]));
     const { username, password, auth } = treeOf(

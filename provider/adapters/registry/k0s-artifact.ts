@@ -8,7 +8,7 @@ import type { Registry } from "./client";
 import type { ArtifactReference } from "./reference";
 import { detectFormat } from "./blob-format";
 
-/** The layer of an artifact that is, or holds, the k0s program. */
+/** The artifact's layer that is, or contains, the k0s binary. */
 export interface K0sLayer {
     readonly digest: string;
     readonly size: number;
@@ -16,7 +16,7 @@ export interface K0sLayer {
     readonly form: "file" | "tar";
 }
 
-/** The program as a stream. What is known of it is compared by whoever writes it. */
+/** The k0s binary as a stream. The consumer must verify `size` and `sha256` if they are set. */
 export interface K0sProgram {
     readonly content: Readable;
     readonly size?: number;
@@ -27,7 +27,7 @@ const TITLE = "org.opencontainers.image.title";
 const PROGRAM = "k0s";
 const SHA256 = /^sha256:[0-9a-f]{64}$/;
 
-/** From the reference over the index of platforms, where there is one, to the layer. `arch` is Go's name. */
+/** Resolves a reference to its layer, through the platform index if there is one. `arch` is a GOARCH value. */
 export async function findK0sLayer(
     registry: Registry,
     { repository, reference }: ArtifactReference,
@@ -42,7 +42,7 @@ export async function findK0sLayer(
     return chooseLayer(descriptorsIn(manifest, "layers"));
 }
 
-/** What it points at; what else stands in the list is an empty one. */
+/** The manifest's descriptors. A malformed entry becomes an empty object. */
 function descriptorsIn(manifest: Tree, name: "manifests" | "layers"): readonly Tree[] {
     const list = manifest[name];
     return Array.isArray(list) ? list.map(treeOf) : [];
@@ -83,7 +83,7 @@ function chooseLayer(layers: readonly Tree[]): K0sLayer {
     return { digest, size: size as number, form: /\btar[+.]gzip\b/.test(mediaType) ? "tar" : "file" };
 }
 
-/** Opens the program. Of an archive nothing counts until all of it has been compared with its digest. */
+/** Opens the k0s binary. Content from an archive is unverified until the stream has ended successfully. */
 export async function openK0s(
     registry: Registry,
     { repository }: ArtifactReference,
@@ -101,7 +101,7 @@ export async function openK0s(
     return { content: blob, size: layer.size, sha256: layer.digest.slice("sha256:".length) };
 }
 
-/** It ends, without an error, only after the whole archive was the expected one. */
+/** The stream ends successfully only after the whole archive has matched its digest. */
 function programInArchive(blob: Readable, digest: string): Readable {
     const content = new PassThrough();
     unpack(blob, digest, content).then(

@@ -1,13 +1,13 @@
 /** Where an OCI artifact is: `registry.example.com:5000/mke/k0s:v1.36.3` or `…/mke/k0s@sha256:…`. */
 export interface ArtifactReference {
-    /** With the port, where one is given. */
+    /** Includes the port, if any. */
     readonly registry: string;
     readonly repository: string;
     /** Tag or digest. */
     readonly reference: string;
 }
 
-/** The input was checked by its shape; anything else has no registry. */
+/** Assumes that input validation has accepted the reference, so that it names a registry. */
 export function parseReference(text: string): ArtifactReference {
     const slash = text.indexOf("/");
     const path = text.slice(slash + 1);

@@ -15,7 +15,10 @@ export interface Identities {
     readonly agent: string | BaseAgent | undefined;
 }
 
-/** A key's content, tried after those of a login: `refresh` and `destroy` know only the keys in state, which may be old ones. */
+/**
+ * Holds a private key that is tried after the connection's own. `refresh` and `destroy` know only the keys in state, which may be
+ * outdated.
+ */
 export const KEY_VARIABLE = "PULUMI_MKE_PRIVATE_KEY";
 /** Its passphrase. */
 export const PASSPHRASE_VARIABLE = "PULUMI_MKE_PRIVATE_KEY_PASSWORD";
@@ -23,25 +26,24 @@ export const PASSPHRASE_VARIABLE = "PULUMI_MKE_PRIVATE_KEY_PASSWORD";
 export const AGENT = "SSH agent";
 const PASSWORD = ["password", "keyboard-interactive"] as const;
 
-/** Who we are, in ssh2's words. */
+/** The authentication part of ssh2's configuration. */
 export interface Credentials {
     readonly config: ConnectConfig;
-    /** What is tried, in that order, in words for an error. */
+    /** The names of the methods, in the order in which they are tried, for error messages. */
     readonly ways: readonly string[];
     readonly skipped: Identities["skipped"];
 }
 
 type UserLogin = Login & { readonly user: string };
 
-/** One way to log in. */
-interface Way {
+interface AuthOption {
     readonly words: string;
     readonly methods: readonly (AuthenticationType | AnyAuthMethod)[];
 }
 
 /**
- * The part of ssh2's configuration that says who we are: the login's own ways first, then what the environment offers.
- * Throws InputError where a key cannot be read or nothing is given at all.
+ * Combines the connection's credentials with those from the environment. Throws an InputError if a key is unreadable or there are no
+ * credentials.
  */
 export function credentialsFor(
     login: Login,
@@ -51,7 +53,7 @@ export function credentialsFor(
 ): Credentials {
     const { user = DEFAULT_LOGIN.user, agentSocketPath, password } = login;
     const { skipped } = identities;
-    const ways = waysOf({ ...login, user }, host, environment, identities);
+    const ways = authOptionsOf({ ...login, user }, host, environment, identities);
     if (ways.length === 0) {
         throw new InputError({
             stage: "connecting",
@@ -68,7 +70,7 @@ export function credentialsFor(
         ways: ways.map(({ words }) => words),
         config: {
             username: user,
-            // ssh2 takes names and descriptions side by side; its types do not say so.
+            // ssh2 accepts a mix of method names and method objects, although its types do not.
             authHandler: ways.flatMap(({ methods }) => methods) as AuthenticationType[],
             ...defined({ agent: agentSocketPath }),
             ...(password === undefined ? {} : { password, tryKeyboard: true }),
@@ -77,10 +79,15 @@ export function credentialsFor(
 }
 
 /**
- * Keys first: a server that wants a key and then a password takes the password only after it. The agent of the environment
- * last: all its keys count as failures where the server has a limit.
+ * Keys come first, because a server that requires both a key and a password accepts them only in that order. The environment's agent
+ * comes last, because each of its keys counts against the server's MaxAuthTries.
  */
-function waysOf(login: UserLogin, host: string, environment: NodeJS.ProcessEnv, identities: Identities): Way[] {
+function authOptionsOf(
+    login: UserLogin,
+    host: string,
+    environment: NodeJS.ProcessEnv,
+    identities: Identities,
+): AuthOption[] {
     const { user: username, agentSocketPath, password } = login;
     const agent = agentSocketPath === undefined ? identities.agent : undefined;
     return [
@@ -93,13 +100,13 @@ function waysOf(login: UserLogin, host: string, environment: NodeJS.ProcessEnv, 
     ];
 }
 
-function ownKey({ user, privateKey, privateKeyPassword }: UserLogin, host: string): Way[] {
+function ownKey({ user, privateKey, privateKeyPassword }: UserLogin, host: string): AuthOption[] {
     if (privateKey === undefined) return [];
     const from = { host, name: "connection.privateKey", phrase: "privateKeyPassword" };
     return [byKey("private key", user, requireKey(privateKey, privateKeyPassword, from))];
 }
 
-function keyOfEnvironment(username: string, host: string, environment: NodeJS.ProcessEnv): Way[] {
+function keyOfEnvironment(username: string, host: string, environment: NodeJS.ProcessEnv): AuthOption[] {
     const given = environment[KEY_VARIABLE] || undefined;
     if (given === undefined) return [];
     const from = { host, name: KEY_VARIABLE, phrase: PASSPHRASE_VARIABLE };
@@ -107,11 +114,11 @@ function keyOfEnvironment(username: string, host: string, environment: NodeJS.Pr
     return [byKey(`key in ${KEY_VARIABLE}`, username, key)];
 }
 
-function byKey(words: string, username: string, key: ParsedKey): Way {
+function byKey(words: string, username: string, key: ParsedKey): AuthOption {
     return { words, methods: [{ type: "publickey", username, key }] };
 }
 
-/** `name` and `phrase`: where key and passphrase come from, an input or a variable of the environment. */
+/** `name` and `phrase`: the inputs or environment variables that supply the key and its passphrase. */
 function requireKey(
     key: string,
     passphrase: string | undefined,

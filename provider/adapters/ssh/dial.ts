@@ -29,7 +29,7 @@ const FIRST_PAUSE = 100;
 const PAUSE_FACTOR = 1.5;
 const LONGEST_PAUSE = 5_000;
 
-/** One attempt, where neither `perDialTimeout` nor the deadline says something shorter. */
+/** Milliseconds per attempt if `perDialTimeout` sets no limit. The deadline still applies. */
 const LONGEST_ATTEMPT = 120_000;
 
 export interface DialedConnection {
@@ -39,7 +39,7 @@ export interface DialedConnection {
     readonly disconnect: () => void;
 }
 
-/** `bound`: whom it must end at; undefined: whom `hostKey` names, or whoever answers. */
+/** `bound`: the machine that the connection must reach. If it is undefined, only `hostKey` restricts the machine. */
 export interface DialTarget {
     readonly host: string;
     readonly bound: Bound | undefined;
@@ -48,9 +48,9 @@ export interface DialTarget {
 }
 
 /**
- * Dials until it works, `dialErrorLimit` is passed or the deadline comes. Wrong credentials, a wrong host key and a
- * ConnectionError that says so are reported at once, except for a key that may be installed later, which `onLateKey` receives.
- * Throws ConnectionError, HostKeyError, OtherMachineError, InputError.
+ * Retries until it connects, exceeds `dialErrorLimit` or reaches the deadline. Wrong credentials, a wrong host key and other
+ * non-retryable errors fail immediately. The exception is a rejected key that may be installed later, which is reported to
+ * `onLateKey`. Throws ConnectionError, HostKeyError, OtherMachineError or InputError.
  */
 export async function dial(
     target: DialTarget,
@@ -96,9 +96,8 @@ function expectedBy({ hostKey }: Login, host: string): ExpectedHostKey | undefin
 }
 
 /**
- * A fingerprint does not tell the key's type, and a host has several keys: where the one it shows first is another, the
- * other types are asked for before the key counts as wrong. Each time costs a connection without a login, and sshd counts those
- * (PerSourcePenalties).
+ * A host has several keys, and a fingerprint does not reveal its key's type. So after a mismatch, the other types are requested before
+ * the key counts as wrong. Each try is an unauthenticated connection, which sshd penalises (PerSourcePenalties).
  */
 async function dialWithAnyKey(
     target: DialTarget,
@@ -129,7 +128,7 @@ async function dialWithAnyKey(
 
 /** One connection attempt. */
 class Attempt {
-    /** The key the host showed, where it was another than expected. */
+    /** The key that the host presented, if it was not the expected one. */
     wrongKey: Buffer | undefined;
     /** Why known_hosts rejects the key. */
     objection: ConnectionError | undefined;
@@ -175,16 +174,16 @@ class Attempt {
                 stream?.destroy();
                 reject(error);
             };
-            // Stays for good: an error after a failed attempt must not be an unhandled one.
+            // Never remove this listener, or an error after a failed attempt would be unhandled.
             client.on("error", (error: Error & { level?: string }) => {
-                // The agent is only one way to log in; the server's verdict comes separately.
+                // An agent error is not fatal, because another method may succeed. The server's rejection arrives separately.
                 if (error.level !== "agent") fail(this.failure.describe(error));
             });
             client.once("close", () => fail(this.failure.closed()));
             client.once("ready", () => {
                 clearTimeout(timer);
                 client.removeAllListeners("close");
-                // Programs are small messages that wait for answers: Nagle would add 40 ms to each.
+                // Commands are small request-response exchanges, to each of which Nagle's algorithm would add 40 ms.
                 client.setNoDelay(true);
                 resolve();
             });
@@ -194,7 +193,7 @@ class Attempt {
             try {
                 const socket = stream ?? this.ownSocket();
                 client.connect(this.config(socket));
-                // Paused by now: this one takes nothing away from ssh2.
+                // The socket is paused at this point, so this listener takes no data away from ssh2.
                 socket.once("data", this.failure.hear);
             } catch (error) {
                 fail(this.failure.for(messageOf(error), { retryable: false }));
@@ -215,14 +214,14 @@ class Attempt {
             algorithms: { serverHostKey: algorithmsFor(this.types) as never },
             keepaliveInterval: KEEPALIVE_INTERVAL,
             keepaliveCountMax: KEEPALIVE_COUNT,
-            // Our own timer covers name resolution and TCP too.
+            // The timer in `connect` is used instead, because it also covers DNS and TCP.
             readyTimeout: 0,
             hostVerifier: (key: Buffer) => this.verify(key),
             debug: this.failure.offers.hear,
         };
     }
 
-    /** Our own, so that we learn which of a name's addresses it reached. */
+    /** Opens the socket here instead of in ssh2, to learn which of the name's addresses was reached. */
     private ownSocket(): Socket {
         return (this.socket = connect({ host: this.address, port: this.route.login.port }));
     }
@@ -261,7 +260,7 @@ function wrongHostKey(
     });
 }
 
-/** A bastion that waits for a host that is down runs into a time-out: that too is a connection that was not made. */
+/** Always returns a ConnectionError: a bastion's timeout while it waits for a dead host is a failed connection too. */
 function afterAttempts(error: MkeError, attempts: number, limit: Limit): MkeError {
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;

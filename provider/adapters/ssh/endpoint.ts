@@ -12,29 +12,29 @@ import { Queue } from "../../basics/queue";
 import type { SshSession } from "./session";
 import { SharedConnections } from "./shared-connections";
 
-/** sshd drops new connections at random once ten are not logged in yet (MaxStartups 10:30:100), ours or others'. */
+/** sshd randomly drops new connections once ten, from any client, are unauthenticated (MaxStartups 10:30:100). */
 const DIALS_AT_ONCE = 4;
 
 /**
- * One operation's way to one SSH server: a connection, made when needed and again when it broke. The IP address that the first
- * one reached and the key it showed are those of all later ones, wherever the name leads by then.
+ * One operation's access to one SSH server. It connects on demand and reconnects after a failure. The first connection pins the IP
+ * address and host key for all later ones, even if DNS changes.
  */
 export class SshEndpoint {
     private origin: Origin | undefined;
     private session: SshSession | undefined;
 
-    /** `known`: fingerprint of the key that the host has to show, where the login names none. */
+    /** `known`: the fingerprint that the host key must have if the connection has no `hostKey`. */
     constructor(
         private readonly connections: SharedConnections,
         private known?: string,
     ) {}
 
-    /** Whatever key the host shows is taken from now on. */
+    /** Drops the `known` fingerprint. */
     forgetKey(): void {
         this.known = undefined;
     }
 
-    /** The connection that was used last is gone; the next use makes another one. */
+    /** The last connection has closed. The next use reconnects. */
     get isLost(): boolean {
         return this.session !== undefined && !this.connections.isLiving(this.session);
     }
@@ -63,7 +63,7 @@ export class SshEndpoint {
         return this.retryUnused(deadline, (session) => session.forward(address, port, deadline));
     }
 
-    /** Ends the connections, which others may be using. */
+    /** Closes the connections, even if other operations are using them. */
     close(): void {
         this.connections.close();
     }
@@ -88,7 +88,7 @@ export class SshEndpoint {
     private async connected(deadline: Deadline): Promise<SshSession> {
         for (;;) {
             const session = await this.connections.connected(this.bound, deadline);
-            // Of two first uses at once, the one that comes first binds both.
+            // If two first uses race, the first to connect pins the machine for both.
             this.origin ??= session.origin;
             if (originKey(session.origin) === originKey(this.origin)) return (this.session = session);
         }
@@ -100,7 +100,7 @@ export class SshPool {
     private readonly shared = new Map<string, SharedConnections>();
     private readonly dialSlots = new Map<string, Queue>();
 
-    /** A new one for each operation. `known`: as for SshEndpoint. */
+    /** Each operation needs its own endpoint. `known`: see SshEndpoint. */
     endpoint(host: string, connection: Connection, known?: string): SshEndpoint {
         const { proxy, sudoPassword: _, ...login } = connection;
         return new SshEndpoint(this.connectionsThrough(host, login, proxy), known);
@@ -135,7 +135,7 @@ export class SshPool {
     }
 }
 
-/** Credentials are part of the key, but do not stay in it. */
+/** Hashed, so that the map's keys contain no credentials. */
 function keyOf(host: string, login: Login, proxy: ProxyConnection | undefined): string {
     const sorted = (object: object | undefined): unknown =>
         object === undefined ? null : Object.entries(object).sort(([a], [b]) => (a < b ? -1 : 1));

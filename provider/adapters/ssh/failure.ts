@@ -7,26 +7,26 @@ import { ProxyError } from "./openssh/proxy";
 import { Questions } from "./questions";
 import type { Route } from "./route";
 
-/** OpenSSH hangs up before everything was tried (`MaxAuthTries`, 6). */
+/** OpenSSH disconnects before all methods have been tried (`MaxAuthTries`, default 6). */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
 
 const ROTATED = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
 
-/** OpenSSH, since 9.8 in the first words. */
+/** OpenSSH's banners for a rejected connection. The first is used since 9.8. */
 const TURNED_AWAY = /^(Not allowed at this time|Exceeded MaxStartups)/;
 
-/** A server that speaks SSH may say more in front of it (RFC 4253 4.2). */
+/** An SSH server may send other lines before its version string (RFC 4253 4.2). */
 const SPEAKS_SSH = /^SSH-/m;
 
-/** Of what another server says. */
-const WORDS_SHOWN = 60;
+/** How many characters to quote from the banner of a server that is not SSH. */
+const BANNER_LENGTH = 60;
 
-/** Why an attempt to connect failed, from what was heard until then. */
+/** Collects what the server sends during a connection attempt, and uses it to explain a failure. */
 export class Failure {
     readonly offers = new Offers();
     readonly questions: Questions;
-    /** The first words of the server. */
-    private said = "";
+    /** The first data that the server sent. */
+    private banner = "";
 
     constructor(
         private readonly host: string,
@@ -37,15 +37,15 @@ export class Failure {
         this.questions = new Questions(login.password);
     }
 
-    readonly hear = (chunk: Buffer): void => void (this.said = chunk.toString("latin1"));
+    readonly hear = (chunk: Buffer): void => void (this.banner = chunk.toString("latin1"));
 
-    /** ssh2's error, in our words. */
+    /** Translates an ssh2 error. */
     describe(cause: Error & { level?: string; code?: string }): MkeError {
         if (cause instanceof ProxyError) return this.proxyFailed(cause);
         const isRefused = cause.level === "client-authentication" || TOO_MANY_FAILURES.test(cause.message);
-        if (isRefused) return this.notLetIn(cause);
+        if (isRefused) return this.authenticationFailed(cause);
         const missing = this.offers.missing(cause.message);
-        if (missing !== undefined) return this.nothingInCommon(missing, cause);
+        if (missing !== undefined) return this.noCommonAlgorithm(missing, cause);
         const known: Readonly<Record<string, string>> = {
             ECONNREFUSED: `connection refused on port ${this.login.port}`,
             ENOTFOUND: "host name not found",
@@ -60,11 +60,11 @@ export class Failure {
         return hungUp ? this.closed(cause) : this.for(whyBroken(cause), { cause });
     }
 
-    /** The server hung up, or something on the way did. */
+    /** The server or an intermediary closed the connection. */
     closed(cause?: Error): ConnectionError {
         const { port } = this.login;
-        const words = firstLine(this.said).trimEnd().slice(0, WORDS_SHOWN);
-        if (words === "" || SPEAKS_SSH.test(this.said)) {
+        const words = firstLine(this.banner).trimEnd().slice(0, BANNER_LENGTH);
+        if (words === "" || SPEAKS_SSH.test(this.banner)) {
             return this.for("the connection was closed during the SSH handshake", { cause });
         }
         if (TURNED_AWAY.test(words)) {
@@ -81,9 +81,10 @@ export class Failure {
         });
     }
 
-    /** The attempt had this many seconds. */
+    /** The attempt timed out after this many seconds. */
     late(seconds: number): ConnectionError {
-        if (!SPEAKS_SSH.test(this.said)) return this.for(`no response on port ${this.login.port} within ${seconds} s`);
+        if (!SPEAKS_SSH.test(this.banner))
+            return this.for(`no response on port ${this.login.port} within ${seconds} s`);
         return this.for(`the SSH login did not complete within ${seconds} s`, {
             advice:
                 "sshd responded but then stalled, which is often caused by DNS (UseDNS) or a user directory such as LDAP. " +
@@ -102,7 +103,7 @@ export class Failure {
         return this.for(what, { advice, retryable: kind === "exited" });
     }
 
-    private notLetIn(cause: Error): ConnectionError {
+    private authenticationFailed(cause: Error): ConnectionError {
         const { ways, skipped } = this.credentials;
         const { open } = this.questions;
         const asked =
@@ -120,8 +121,8 @@ export class Failure {
         return this.awaitsKey ? new LateKeyError(error.details) : error;
     }
 
-    /** It will be the same the next time. */
-    private nothingInCommon({ what, setting }: { what: string; setting: string }, cause: Error): ConnectionError {
+    /** Not retryable, because the offered algorithms will not change. */
+    private noCommonAlgorithm({ what, setting }: { what: string; setting: string }, cause: Error): ConnectionError {
         return this.for(what, {
             advice: `Enable a supported algorithm with ${setting} in the host's sshd_config (\`sshd -T | grep -i ${setting}\` lists the enabled ones).`,
             retryable: false,
@@ -130,21 +131,21 @@ export class Failure {
     }
 }
 
-/** An error of a connection, in words. One of ours is that of the bastion's connection, which this one went through. */
+/** Describes a connection's error. An MkeError comes from the bastion connection that carried it. */
 export function whyBroken(error: Error & { level?: string }): string {
     if (error instanceof MkeError)
         return `lost the connection to bastion host ${error.details.host}: ${error.details.what}`;
     return error.level === "client-timeout" ? "the host stopped responding" : error.message;
 }
 
-/** What ended the attempts. */
+/** The limit that stopped the connection attempts. */
 export interface Limit {
     readonly port: number;
-    /** Name of the input; undefined where a limit of our own did. */
+    /** The input that sets the limit. Undefined for a built-in limit. */
     readonly input: string | undefined;
 }
 
-/** What to do about a host that does not answer by SSH. */
+/** Advice for a host that is unreachable by SSH. */
 export function noWayAdvice({ port, input }: Limit): string {
     const longer = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
     return (

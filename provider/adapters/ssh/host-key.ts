@@ -2,17 +2,17 @@ import { createHash } from "node:crypto";
 import { utils } from "ssh2";
 import { InputError } from "../../basics/errors";
 
-/** A key that a host showed. */
+/** A key that a host presented. */
 export interface HostKey {
     readonly fingerprint: string;
-    /** Key type in SSH's words, e.g. `ssh-ed25519`. */
+    /** Such as `ssh-ed25519`. */
     readonly type: string;
 }
 
-/** What `hostKey` asks for: one key. */
+/** The key that the `hostKey` input requires. */
 export interface ExpectedHostKey {
     readonly fingerprint: string;
-    /** Key type in SSH's words, e.g. `ssh-ed25519`; undefined where only a fingerprint was given, which no host has shown yet. */
+    /** Such as `ssh-ed25519`. Undefined if only a fingerprint was given, and no host has presented that key yet. */
     readonly type: string | undefined;
 }
 
@@ -27,10 +27,10 @@ const ALGORITHMS: Readonly<Record<string, readonly string[]>> = {
 
 export const KEY_TYPES: readonly string[] = Object.keys(ALGORITHMS);
 
-/** Type of the keys that hosts showed, by fingerprint. */
+/** The types of the keys that hosts have presented, by fingerprint. */
 const shownTypes = new Map<string, string>();
 
-/** Where only its fingerprint is given, the next connection asks for a key of this type at once. */
+/** Lets later connections that know only the fingerprint request the right key type first. */
 export function rememberType({ fingerprint, type }: HostKey): void {
     shownTypes.set(fingerprint, type);
 }

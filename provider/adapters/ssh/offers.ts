@@ -1,19 +1,19 @@
 /**
- * What both sides offered while a connection was set up, as far as it was compared: heard from ssh2's own words, in which alone it
- * says so (ssh2 1.17, protocol/kex.js). Names of algorithms only; everything else it says is dropped.
+ * The algorithms that each side offered in the handshake. Parsed from ssh2's debug log, the only place that lists them (ssh2 1.17,
+ * protocol/kex.js). The rest of that log is discarded.
  */
 export class Offers {
     private readonly lists = new Map<string, string>();
 
-    /** ssh2's `debug`. */
+    /** The callback for ssh2's `debug` option. */
     readonly hear = (line: string): void => {
-        // It says a line for each packet.
+        // Return early, because ssh2 logs a line for every packet.
         if (!line.startsWith("Handshake:")) return;
         const { side, what, names } = OFFER.exec(line)?.groups ?? {};
         if (side !== undefined && what !== undefined) this.lists.set(`${side} ${what}`, names ?? "");
     };
 
-    /** For a failed handshake: what nobody shares, and what each side has of it; undefined: it failed for another reason. */
+    /** If the handshake failed for lack of a common algorithm, describes what each side offered. */
     missing(message: string): { readonly what: string; readonly setting: string } | undefined {
         const kind = KINDS.find(({ failure }) => failure.test(message));
         if (kind === undefined) return undefined;
@@ -27,7 +27,7 @@ export class Offers {
 
 const OFFER = /^Handshake: \((?<side>local|remote)\) (?<what>[^:]+): (?<names>.*)$/;
 
-/** `setting`: of sshd_config. */
+/** `setting`: the keyword in sshd_config. */
 const KINDS = [
     { failure: /no matching key exchange/i, offer: "KEX method", name: "key exchange", setting: "KexAlgorithms" },
     { failure: /no matching host key/i, offer: "Host key format", name: "host key type", setting: "HostKeyAlgorithms" },
@@ -37,7 +37,7 @@ const KINDS = [
     { failure: /no matching S->C MAC/i, offer: "S->C MAC", name: "MAC", setting: "MACs" },
 ] as const;
 
-/** Marks that travel among the algorithms and are none. */
+/** Extension markers, which appear in the lists but are not algorithms. */
 const MARKS = /^(ext-info-[cs]|kex-strict-[cs]-.*)$/;
 
 function algorithms(list: string | undefined): string {

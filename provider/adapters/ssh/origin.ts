@@ -2,17 +2,17 @@ import { isIP } from "node:net";
 import { OtherMachineError } from "../../basics/errors";
 import type { ExpectedHostKey, HostKey } from "./host-key";
 
-/** Where a connection ended: what the later ones of its operation must end at, too (safety.md 4). */
+/** The machine that a connection reached. An operation's later connections must reach the same machine (safety.md 4). */
 export interface Origin {
-    /** IP address; the name itself where a bastion resolves it, so that the host key alone tells. */
+    /** The IP address. If a bastion resolves the name, this is the name, and only the host key identifies the machine. */
     readonly address: string;
     readonly hostKey: HostKey;
 }
 
-/** Whom a connection may end at: where the first one of its operation did, or any machine with a key that is known from before. */
+/** What a connection must reach: the origin of the operation's first connection, or any machine with a previously pinned key. */
 export type Bound = Origin | { readonly address?: undefined; readonly hostKey: ExpectedHostKey };
 
-/** `reached`: the address of the TCP connection; undefined where it was not ours. */
+/** `reached`: the socket's remote address. Undefined if a proxy opened the connection. */
 export function originOf(host: string, reached: string | undefined, hostKey: HostKey): Origin {
     return { address: reached === undefined || isIP(host) !== 0 ? host : reached, hostKey };
 }
@@ -21,7 +21,7 @@ export function originKey({ address = "", hostKey: { fingerprint } }: Bound): st
     return `${address} ${fingerprint}`;
 }
 
-/** `shown`: the keys that are shown there by now, in words. */
+/** `shown`: a description of the keys that the address now presents. */
 export function movedAway(host: string, { address, hostKey }: Origin, shown: string): OtherMachineError {
     return new OtherMachineError({
         stage: "connecting",

@@ -4,16 +4,15 @@ import type { HostView } from "../host";
 import { RootShell } from "../host/root-shell";
 import { UnboundSshHost } from "../host/ssh-host";
 
-/** SSH connections that are shared by all who open their hosts here, and end together. */
+/** A pool of shared SSH connections. */
 export interface Hosts {
     /**
-     * A host for one operation. Nothing is dialled until it is used; all hosts opened with the same address and connection share
-     * one SSH connection to a machine. The first machine that answers is the only one that it talks to, whatever the address leads
-     * to later. There is nothing to close: an unused connection ends by itself after a few seconds.
-     * `knownKey`: fingerprint of the key that it has to show, where the connection names none.
+     * Returns a host for one operation, which connects on first use. Hosts with the same address and settings share one SSH
+     * connection. The host stays pinned to the first machine that responds. It needs no closing, because an idle connection closes
+     * after a few seconds. `knownKey`: the required host key fingerprint, if the connection has no `hostKey`.
      */
     readonly openHost: (address: string, connection: Connection, knownKey?: string) => HostView;
-    /** Ends all their SSH connections at once. */
+    /** Closes all connections immediately. */
     readonly closeAll: () => void;
 }
 
@@ -29,5 +28,5 @@ export function newHosts(): Hosts {
     };
 }
 
-/** Those of the operations of this process. */
+/** The pool that this process's operations use. */
 export const { openHost, closeAll } = newHosts();

@@ -3,15 +3,15 @@ import { type ParsedKey, utils } from "ssh2";
 import { messageOf } from "../../basics/errors";
 import { misspelling } from "../../basics/key-spelling";
 
-/** An opened key, or why it cannot be used, in words that hold nothing of it. */
+/** A parsed key, or the reason why it is unusable. The reason never quotes the key. */
 export type ReadKey = { readonly key: ParsedKey } | { readonly unusable: string };
 
 const CONVERT = "save it as an OpenSSH key: `puttygen key.ppk -O private-openssh -o key`";
 
-/** Each is opened once for all hosts: an encrypted one takes ssh2 a third of a second, in which nothing else is done. */
+/** Keys are cached, because ssh2 blocks the event loop for 0.3 s to decrypt one. */
 const opened = new Map<string, ReadKey>();
 
-/** Reads the text of a private key: OpenSSH, PEM (PKCS#1, SEC 1, PKCS#8) or PuTTY's of version 2. */
+/** Parses a private key in OpenSSH, PEM (PKCS#1, SEC 1, PKCS#8) or PuTTY version 2 format. */
 export function readPrivateKey(text: string, passphrase: string | undefined): ReadKey {
     const name = passphrase === undefined ? text : JSON.stringify([text, passphrase]);
     const known = opened.get(name) ?? open(text, passphrase);
@@ -27,7 +27,7 @@ function open(text: string, passphrase: string | undefined): ReadKey {
 
 const PKCS8 = /-----BEGIN (ENCRYPTED )?PRIVATE KEY-----/;
 
-/** ssh2 1.17 knows no PKCS#8: such a key is rewritten for it. */
+/** ssh2 1.17 does not support PKCS#8, so the key is converted first. */
 function openPkcs8(key: string, passphrase: string | undefined): ReadKey {
     let read: KeyObject;
     try {
@@ -53,7 +53,7 @@ function rewritten(key: KeyObject): string | undefined {
     }
 }
 
-/** Without encryption (openssh/PROTOCOL.key); the two equal numbers prove that it was opened. */
+/** Encodes an unencrypted OpenSSH key (openssh/PROTOCOL.key). The eight zero bytes are its two check integers, which must be equal. */
 function opensshEd25519(key: KeyObject): string {
     const { x = "", d = "" } = key.export({ format: "jwk" });
     const type = Buffer.from("ssh-ed25519");
@@ -88,7 +88,7 @@ function openBySsh2(text: string, passphrase: string | undefined): ReadKey {
     const parsed = parse(text, passphrase);
     if (typeof parsed !== "string") return { key: parsed };
     if (putty !== undefined) return { unusable: `is a PuTTY key of an unsupported type; ${CONVERT}` };
-    // A damaged key has anything in the place of a name.
+    // Quote only a plausible algorithm name, because a damaged key can have arbitrary bytes there.
     const what = /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/.exec(
         parsed,
     )?.groups;
@@ -97,7 +97,7 @@ function openBySsh2(text: string, passphrase: string | undefined): ReadKey {
     };
 }
 
-/** Where ssh2 names no digest to be signed (`SYM_HASH_ALGO` in its keyParser.js, 1.17). */
+/** The digest to use if ssh2 passes none (`SYM_HASH_ALGO` in its keyParser.js, 1.17). */
 const DIGESTS: Readonly<Record<string, string | null>> = {
     "ssh-ed25519": null,
     "ssh-rsa": "sha1",
@@ -107,7 +107,7 @@ const DIGESTS: Readonly<Record<string, string | null>> = {
     "ecdsa-sha2-nistp521": "sha512",
 };
 
-/** ssh2 has the text of the key read anew for each signature, which takes up to ten times as long as to sign. */
+/** Caches the key object. ssh2 parses the PEM for every signature, which takes up to ten times as long as signing. */
 function signingFast(key: ParsedKey): ParsedKey {
     const read = createPrivateKey(key.getPrivatePEM());
     const own: Pick<ParsedKey, "sign"> = {
@@ -116,7 +116,7 @@ function signingFast(key: ParsedKey): ParsedKey {
     return Object.assign(Object.create(key) as ParsedKey, own);
 }
 
-/** The key, or ssh2's words why there is none, which name kinds of keys and nothing of this one. */
+/** Returns the key or ssh2's error message, which names key types but contains no key material. */
 function parse(text: string, passphrase: string | undefined): ParsedKey | string {
     try {
         const parsed = utils.parseKey(text, passphrase);

@@ -1,11 +1,11 @@
 import type { Prompt } from "ssh2";
 
 /**
- * What a server asks by keyboard-interactive. Its first hidden question is for the password, and may come again for another
- * directory of users; any other one is for a code, or for a new password, which is not ours to set.
+ * Responds to keyboard-interactive prompts. The first hidden prompt gets the password, also if it is repeated for another user
+ * directory. Any other prompt asks for a one-time code or a new password, and gets an empty response.
  */
 export class Questions {
-    /** The last one that got no answer. */
+    /** The last prompt that could not be answered. */
     open: string | undefined;
     private forPassword: string | undefined;
 

@@ -4,7 +4,7 @@ import type { MkeError } from "../../basics/errors";
 
 /** How a remote command ended. */
 export interface ExitStatus {
-    /** undefined: it was ended by a signal, or the server did not say. */
+    /** Undefined if the command was killed by a signal, or if the server sent no status. */
     readonly code: number | undefined;
     readonly signal: string | undefined;
 }
@@ -27,21 +27,21 @@ export function exitOf(channel: ClientChannel): Promise<ExitStatus> {
     });
 }
 
-/** A promise that an abort rejects, together with the function that does it. */
+/** A promise that rejects when `abort` is called. */
 export class Abort {
     readonly promise: Promise<never>;
     private reject: (error: MkeError) => void = () => undefined;
 
     constructor() {
         this.promise = new Promise((_, reject) => (this.reject = reject));
-        // Aborting something that nobody waits for any more is fine.
+        // Avoid an unhandled rejection if nothing awaits the promise any more.
         this.promise.catch(() => undefined);
     }
 
     readonly abort = (error: MkeError): void => this.reject(error);
 }
 
-/** Keeps the last `limit` bytes of what a stream says. */
+/** Keeps the last `limit` bytes of a stream. */
 export class Tail {
     private kept = Buffer.alloc(0);
 

@@ -13,28 +13,28 @@ import { Queue } from "../../basics/queue";
 /** sshd allows ten sessions on a connection (MaxSessions); forwarded ports do not count. */
 const MAX_COMMANDS = 8;
 
-/** How long a channel may take to close after we closed it before its connection is given up. */
-const CLOSE_PATIENCE = 5_000;
+/** Milliseconds to wait for a channel to close before its connection is retired. */
+const CLOSE_TIMEOUT = 5_000;
 
-/** sshd counts a session for a moment longer than the client, which sees its channel closed. */
+/** sshd still counts a session briefly after the client has seen its channel close. */
 const CLOSING_TIME = 5_000;
 const CLOSING_PAUSE = 50;
 
 /** RFC 4254 5.1. */
 const ADMINISTRATIVELY_PROHIBITED = 1;
 const CONNECT_FAILED = 2;
-/** OpenSSH says with the second of them why: "Connection refused", "No route to host", "Connection timed out". */
+/** With CONNECT_FAILED, OpenSSH gives the cause: "Connection refused", "No route to host" or "Connection timed out". */
 const REFUSED = /connection refused/i;
 
 export interface SshSessionEvents {
-    /** Called when nothing is open on the connection any more, and when something is again. */
+    /** Called when the last channel closes, and when the first one opens. */
     readonly onIdle: () => void;
     readonly onBusy: () => void;
     /** Called once, when the connection is lost or must not be used any more. */
     readonly onRetired: () => void;
 }
 
-/** One living SSH connection: commands and forwarded ports, each within its deadline. */
+/** An established SSH connection, which runs commands and forwards ports within their deadlines. */
 export class SshSession {
     readonly origin: Origin;
     readonly user: string;
@@ -43,10 +43,10 @@ export class SshSession {
     private readonly commands = new Queue(MAX_COMMANDS);
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
     private open = 0;
-    /** Why nothing goes over it any more. */
+    /** Why the connection was lost, if it was. */
     private lost: string | undefined;
     private retired = false;
-    /** When a command of ours ended last. */
+    /** When the last command's channel closed. */
     private lastClosed = -Infinity;
 
     constructor(
@@ -77,13 +77,13 @@ export class SshSession {
             } catch (error) {
                 leave();
                 if (!isRefusedSession(error)) throw this.describe(error);
-                await this.untilPlace(error);
+                await this.waitForSession(error);
             }
         }
     }
 
-    /** A server that allows fewer sessions than usual: waits for one of ours to end. Throws where none of ours is in the way. */
-    private async untilPlace(refusal: unknown): Promise<void> {
+    /** Handles a low MaxSessions by waiting for another command to finish. Throws if no other command explains the refusal. */
+    private async waitForSession(refusal: unknown): Promise<void> {
         const { busy } = this.commands;
         if (busy > 0) {
             this.commands.lowerTo(busy);
@@ -112,7 +112,7 @@ export class SshSession {
         this.disconnect();
     }
 
-    /** `attach` runs in the same turn as the server's answer: what follows it in the same packet must find its listeners. */
+    /** `attach` runs synchronously on the server's confirmation, so that listeners exist for data in the same packet. */
     private async openChannel<T>(
         deadline: Deadline,
         start: (done: (error: Error | undefined, channel: ClientChannel) => void) => void,
@@ -127,7 +127,7 @@ export class SshSession {
             this.abortOnLoss.add(abort);
             start((error, channel) => {
                 if (error) return reject(error);
-                // Nobody waits for it any more.
+                // The caller has already given up.
                 if (abandoned) return void channel.on("error", () => undefined).destroy();
                 resolve(attach(channel));
             });
@@ -174,7 +174,7 @@ export class SshSession {
 
     private watchForward(channel: ClientChannel): Duplex {
         drainWhenDestroyed(channel);
-        // ssh2's channels take no error when they are destroyed.
+        // `destroy` on an ssh2 channel does not accept an error.
         const abort = (error: MkeError): void => {
             channel.emit("error", error);
             channel.destroy();
@@ -190,8 +190,8 @@ export class SshSession {
     }
 
     /**
-     * Ends a command before its time. sshd keeps the session until the program ends, so one that does not costs a place;
-     * then the whole connection is replaced.
+     * Aborts a command. sshd keeps its session slot until the process exits, so the connection is replaced if the channel does not
+     * close in time.
      */
     stop(channel: ClientChannel): void {
         if (this.lost !== undefined) return;
@@ -201,14 +201,14 @@ export class SshSession {
             channel.resume();
             channel.stderr.resume();
         } catch {
-            // Closed at the same moment.
+            // The channel has just closed by itself.
         }
-        const patience = setTimeout(() => this.retire(), CLOSE_PATIENCE);
-        patience.unref();
-        channel.once("close", () => clearTimeout(patience));
+        const closeTimer = setTimeout(() => this.retire(), CLOSE_TIMEOUT);
+        closeTimer.unref();
+        channel.once("close", () => clearTimeout(closeTimer));
     }
 
-    /** No new work comes here; what runs may end. */
+    /** Stops accepting new work, and lets running commands finish. */
     private retire(): void {
         if (this.retired) return;
         this.retired = true;
@@ -221,7 +221,7 @@ export class SshSession {
         this.retire();
         const waiting = [...this.abortOnLoss];
         this.abortOnLoss.clear();
-        // Who waits for a place shall learn it too.
+        // Wake the commands that are waiting for a session, so that they fail too.
         this.commands.openAll();
         for (const abort of waiting) abort(this.lostBy(reason));
     }
@@ -287,7 +287,7 @@ function reasonOf(error: unknown): unknown {
     return (error as { reason?: unknown } | null)?.reason;
 }
 
-/** A channel counts as closed only once all of its output was read; who destroyed it reads no more, nor does a pipe. */
+/** A channel closes only once all of its output has been read, and nothing else reads a destroyed channel. */
 function drainWhenDestroyed(channel: ClientChannel): void {
     const destroy = channel.destroy.bind(channel);
     channel.destroy = (): ClientChannel => {

@@ -11,27 +11,27 @@ import type { Queue } from "../../basics/queue";
 import { type OpenStream, resolveRoute } from "./route";
 import { SshSession } from "./session";
 
-/** An unused connection that nobody keeps stays this long: a thousand of them would take more memory than all else. */
+/** Milliseconds until an idle connection closes, unless `keep` holds it. A thousand open connections would dominate memory use. */
 const IDLE_TIME = 1_000;
 
-/** Key of the connection that is dialled where it does not matter yet which machine answers. */
+/** The key of a connection attempt that is not pinned to a machine. */
 const ANY = "";
 
 /** How to reach an SSH server: see `SshPool`. */
-export interface Way {
+export interface ServerAccess {
     readonly host: string;
     readonly login: Login;
-    /** Through a bastion; undefined: an own TCP connection. */
+    /** Opens a stream through a bastion. Undefined for a direct TCP connection. */
     readonly open: OpenStream | undefined;
-    /** Connections to one server that are not logged in yet are limited. */
+    /** Limits the concurrent unauthenticated connections to one server. */
     readonly slot: Queue;
 }
 
-/** What all operations with one (address, port, user, credentials) share: a connection to each machine that answered there. */
+/** The connections for one address, port, user and set of credentials, shared by all operations: one per machine that responded there. */
 export class SharedConnections {
     private readonly living = new Map<string, SshSession>();
     private readonly dialling = new Map<string, Promise<SshSession>>();
-    /** Of the dialling that goes on. */
+    /** The latest failure of the current connection attempts. */
     private lastFailure: string | undefined;
     /** Set while the dialling waits for a key to be installed. */
     private rejection: LateKeyError | undefined;
@@ -40,12 +40,12 @@ export class SharedConnections {
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
     private readonly keepers = new Set<object>();
 
-    constructor(private readonly way: Way) {}
+    constructor(private readonly access: ServerAccess) {}
 
-    /** A living connection, dialled where there is none. `bound`: whom it must end at; undefined: whoever answers. */
+    /** Returns an open connection, connecting if necessary. `bound`: the machine that it must reach; undefined accepts any. */
     async connected(bound: Bound | undefined, deadline: Deadline): Promise<SshSession> {
         const key = bound === undefined ? ANY : originKey(bound);
-        // Nothing is awaited where there is no other one, or two who come at once would both dial.
+        // Await only if there is another attempt, or two concurrent callers would both connect.
         const other = this.dialledForOthers(key, bound);
         if (other !== undefined) await this.ended(other, deadline);
         for (;;) {
@@ -61,14 +61,14 @@ export class SharedConnections {
             try {
                 return await before(deadline, dialling, () => this.gaveUp(deadline));
             } catch (error) {
-                // Somebody with less time dialled: try with ours.
+                // The shared attempt had a shorter deadline, so retry with this caller's.
                 const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
                 if (own || !retryable || deadline.expired) throw error;
             }
         }
     }
 
-    /** A machine costs one login: whoever is bound to no address may have the connection that is dialled for somebody else. */
+    /** Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login. */
     private dialledForOthers(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
         const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.livingTo(bound) !== undefined;
         return isOwn ? undefined : [...this.dialling.values()][0];
@@ -78,7 +78,7 @@ export class SharedConnections {
         try {
             await before(deadline, dialling, () => this.gaveUp(deadline));
         } catch (error) {
-            // It may have had less time, or have met another machine than it was bound to.
+            // The other attempt may have had a shorter deadline, or have been pinned to a different machine.
             if (deadline.expired) throw error;
         }
     }
@@ -87,7 +87,7 @@ export class SharedConnections {
         return this.living.get(originKey(session.origin)) === session;
     }
 
-    /** Connections stay until it is given back, however long nothing goes over them. */
+    /** Keeps idle connections open until the returned function is called. */
     keep(): () => void {
         const keeper = {};
         this.keepers.add(keeper);
@@ -110,7 +110,7 @@ export class SharedConnections {
     }
 
     private async connect(bound: Bound | undefined, deadline: Deadline): Promise<SshSession> {
-        const { host, login, open, slot } = this.way;
+        const { host, login, open, slot } = this.access;
         const leave = await slot.enter(deadline, () => this.gaveUp(deadline));
         try {
             const heard = deadline.heardBy((failure) => {
@@ -162,11 +162,11 @@ export class SharedConnections {
 
     private gaveUp({ input }: Deadline): ConnectionError {
         if (this.rejection !== undefined) return this.rejection;
-        const port = this.resolvedPort ?? this.way.login.port ?? DEFAULT_LOGIN.port;
+        const port = this.resolvedPort ?? this.access.login.port ?? DEFAULT_LOGIN.port;
         const why = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);
         return new ConnectionError({
             stage: "connecting",
-            host: this.way.host,
+            host: this.access.host,
             what: `timed out connecting to port ${port}${input === undefined ? "" : ` (${input})`}: ${why}`,
             advice: noWayAdvice({ port, input }),
         });

@@ -103,7 +103,9 @@ describe("a control plane", () => {
         for (const machine of [() => ({}), () => ({ host: "10.0.1.9" })]) {
             assert.throws(
                 () => new MkeControlPlane("c", { hosts, machine }),
-                (error) => error instanceof InputError && /"c-a" would not leave before/.test(error.message),
+                (error) =>
+                    error instanceof InputError &&
+                    /"c-a" would not be removed from the cluster before/.test(error.message),
             );
         }
     });
