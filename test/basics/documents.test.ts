@@ -41,14 +41,14 @@ describe("the path of a document", () => {
         assert.equal(documentPath("runbook.md", join(folder, "project"), clone), INSTALLED);
     });
 
-    it("is short in a clone, which has itself among its modules", () => {
+    it("is the shortest one in a clone that links itself into node_modules", () => {
         const clone = installed("clone");
         linked("clone/node_modules/pulumi-mke", clone);
         assert.equal(documentPath("runbook.md", clone, clone), "docs/runbook.md");
         assert.equal(documentPath("runbook.md", root), "docs/runbook.md");
     });
 
-    it("is whole where the program runs in a folder below its modules", () => {
+    it("is absolute if the program runs in a subdirectory of the project", () => {
         const own = installed("node_modules/pulumi-mke");
         mkdirSync(join(folder, "src"));
         assert.equal(documentPath("runbook.md", join(folder, "src"), own), join(own, "docs", "runbook.md"));

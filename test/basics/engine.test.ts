@@ -19,19 +19,19 @@ describe("the engine's address", () => {
         assert.deepEqual(engineAddress(["node", PROVIDER.replaceAll("/", "\\"), "127.0.0.1:4321"]), address);
     });
 
-    it("is that of no other process, whatever its arguments", () => {
+    it("is undefined in any other process, whatever its arguments", () => {
         assert.equal(engineAddress(["node", "/x/bin/mocha", "127.0.0.1:4321"]), undefined);
         assert.equal(engineAddress(["node"]), undefined);
     });
 
-    it("is unknown where the last argument is none", () => {
+    it("is undefined if the last argument is not an address", () => {
         assert.equal(engineAddress(["node", PROVIDER, "--help"]), undefined);
         assert.equal(engineAddress(["node", PROVIDER]), undefined);
     });
 });
 
-describe("a watch that may be deceived once", () => {
-    it("believes what it saw twice in a row, from then on", async () => {
+describe("twiceInARow", () => {
+    it("is true from the second consecutive positive check on", async () => {
         const seen = [true, false, true, false, true, true];
         const look = twiceInARow(async () => seen.shift() ?? assert.fail("looked once too often"));
         const believed: boolean[] = [];
@@ -63,7 +63,7 @@ describe("a provider process", () => {
         await requireEngine("draining");
     });
 
-    it("starts no stage any more when its engine is gone", async () => {
+    it("starts no further stage after its engine has exited", async () => {
         await killEngine();
         const lines: string[] = [];
         let started = false;
@@ -80,7 +80,7 @@ describe("a provider process", () => {
         assert.deepEqual(lines, []);
     });
 
-    it("waits no longer for what it need not see through", async () => {
+    it("aborts interruptible waits after its engine has exited", async () => {
         const look = async (): Promise<{ seen: string }> => {
             if (engine.listening) await killEngine();
             return { seen: "not yet" };
@@ -93,7 +93,7 @@ describe("a provider process", () => {
         });
     });
 
-    it("sees the end of what must not be left half-way", async () => {
+    it("completes steps that must not be interrupted", async () => {
         await killEngine();
         let looks = 0;
         const look = async (): Promise<Look<string>> => {
@@ -104,7 +104,7 @@ describe("a provider process", () => {
         assert.equal(await waitFor({ ...wait, seesItThrough: true }), "left");
     });
 
-    it("waits for no lock any more, and takes none", async () => {
+    it("neither waits for nor takes a lock after its engine has exited", async () => {
         await killEngine();
         const request = {
             clusterId: "c",
@@ -119,13 +119,13 @@ describe("a provider process", () => {
         );
     });
 
-    it("takes only a refused connection for the end of its engine", async () => {
+    it("treats only a refused connection as the engine's exit", async () => {
         // There is no way to that address, whoever listens there: as on a machine that has no sockets left.
         process.argv = ["node", PROVIDER, "255.255.255.255:1"];
         await requireEngine("draining");
     });
 
-    it("has no engine to lose where it is no dynamic provider", async () => {
+    it("skips the engine check if it is not a dynamic provider", async () => {
         process.argv = argv;
         await killEngine();
         await requireEngine("draining");

@@ -17,16 +17,16 @@ import { root } from "../world/support/root";
 const details = { stage: "joining etcd", host: "10.0.0.3", what: "k0s does not stay up" };
 
 describe("an error's message", () => {
-    it("says stage, host, what failed and the exit code, then the output, then what to do", () => {
+    it("has the stage, host, failure and exit code, then the output, then the advice", () => {
         const error = new CommandError({ ...details, exitCode: 2, output: "one\ntwo\n", advice: "Do this." });
         assert.equal(error.message, "joining etcd on 10.0.0.3: k0s does not stay up (exit 2)\n  one\n  two\nDo this.");
     });
 
-    it("leaves out what there is not", () => {
+    it("omits absent parts", () => {
         assert.equal(new InputError({ stage: "checking", what: "no host" }).message, "checking: no host");
     });
 
-    it("keeps the last twelve lines of output that say something", () => {
+    it("keeps the last twelve non-empty lines of output", () => {
         const output = [...Array(20).keys()].map((number) => `line ${number}  \n\n`).join("");
         const lines = new CommandError({ ...details, output }).message.split("\n").slice(1);
         assert.equal(lines.length, 12);
@@ -47,7 +47,7 @@ describe("an error's message", () => {
         );
     });
 
-    it("names the runbook where it is for who runs a program elsewhere", () => {
+    it("gives a runbook path that is valid from the program's directory", () => {
         const before = process.cwd();
         const folder = mkdtempSync(join(tmpdir(), "program-"));
         try {
@@ -60,14 +60,14 @@ describe("an error's message", () => {
         }
     });
 
-    it("is found in whatever was thrown", () => {
+    it("is extracted from any thrown value", () => {
         assert.equal(messageOf(new Error("broken")), "broken");
         assert.equal(messageOf("broken"), "broken");
         assert.equal(messageOf(new SyntaxError("unexpected \u001b[2J")), "unexpected ");
     });
 });
 
-describe("whether the same step may succeed later", () => {
+describe("whether a failure is retryable", () => {
     it("is a property of the error", () => {
         const retryable = [
             new InputError(details),
@@ -91,19 +91,19 @@ describe("whether the same step may succeed later", () => {
         });
     });
 
-    it("may be said where the error is made", () => {
+    it("can be set when the error is created", () => {
         assert.equal(new ConnectionError({ ...details, retryable: false }).retryable, false);
         assert.equal(new CommandError({ ...details, retryable: true }).retryable, true);
         assert.equal(new ApiError({ ...details, retryable: true, code: 500 }).retryable, true);
     });
 
-    it("is never true of another host key, whatever is said", () => {
+    it("is always false for a host key mismatch", () => {
         const said = { ...details, retryable: true };
         assert.equal(new HostKeyError(said).retryable, false);
         assert.ok(new HostKeyError(said) instanceof ConnectionError && new HostKeyError(said) instanceof MkeError);
     });
 
-    it("goes with the cause and the API's code", () => {
+    it("is stored with the cause and the API's code", () => {
         const cause = new Error("socket hang up");
         const error = new ApiError({ ...details, code: 409, cause });
         assert.equal(error.cause, cause);

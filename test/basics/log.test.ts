@@ -44,7 +44,7 @@ describe("the level of the log", () => {
         assert.deepEqual(words, ["c2: copying registry settings … nothing to copy"], "words do not decide");
     });
 
-    it("that is quiet tells warnings and failures", async () => {
+    it("shows only warnings and failures at quiet", async () => {
         assert.deepEqual(await told("quiet", operation), [
             "c2: cleaning folders … warning: could not remove /var/lib/k0s",
             "c2: took the lock",
@@ -52,7 +52,7 @@ describe("the level of the log", () => {
         ]);
     });
 
-    it("that is debug tells all", async () => {
+    it("shows everything at debug", async () => {
         assert.deepEqual(await told("debug", operation), [
             "c2: pre-flight …",
             "c2: pre-flight … done",
@@ -81,7 +81,7 @@ describe("the level of the log", () => {
         }
     });
 
-    it("is what the environment says when the log is made, else normal", () => {
+    it("is read from the environment when the log is created, and defaults to normal", () => {
         for (const level of ["quiet", "normal", "debug"]) assert.equal(levelIn({ [LOG_VARIABLE]: level }), level);
         assert.equal(levelIn({}), "normal");
         assert.equal(levelIn({ [LOG_VARIABLE]: "" }), "normal");
@@ -97,7 +97,7 @@ describe("the level of the log", () => {
         assert.deepEqual(lines, ["c2: a detail"]);
     });
 
-    it("counts as normal where nobody knows the word, which is said once and without the word", () => {
+    it("falls back to normal for an invalid value, which is reported once without being quoted", () => {
         const lines: string[] = [];
         const back = logAt("hunter2");
         try {

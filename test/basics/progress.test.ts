@@ -16,7 +16,7 @@ function listening(): { readonly log: Log; readonly next: () => Promise<string> 
 }
 
 describe("the progress of a long wait", () => {
-    it("is told again and again, with what was seen last, until it ends", async () => {
+    it("is logged repeatedly with the last observed state, until the wait ends", async () => {
         const { log, next } = listening();
         let state = "no member at its address yet";
         let isOver = false;
@@ -43,14 +43,14 @@ describe("the progress of a long wait", () => {
         assert.equal(await wait, "voter");
     });
 
-    it("is told where nothing can be seen, such as a copy that runs", async () => {
+    it("is logged without an observed state, as during a copy", async () => {
         const { log, next } = listening();
         const line = next();
         await tellingProgress(log, "staging k0s", soon(), () => line, 5);
         assert.match(await line, /^staging k0s … \d+ s so far$/);
     });
 
-    it("is not told of what is over soon, nor after a failure", async () => {
+    it("is not logged for a short wait, or after a failure", async () => {
         const lines: string[] = [];
         const log = textLog((text) => void lines.push(text));
         assert.equal(await tellingProgress(log, "stopping k0s", soon(), () => Promise.resolve("done"), 1), "done");
@@ -63,7 +63,7 @@ describe("the progress of a long wait", () => {
         assert.deepEqual(lines, []);
     });
 
-    it("reaches those who wait with a part of the time", async () => {
+    it("includes the observations of waits with a derived deadline", async () => {
         const { log, next } = listening();
         const line = next();
         await tellingProgress(
@@ -80,8 +80,8 @@ describe("the progress of a long wait", () => {
     });
 });
 
-describe("lines about a wait that looks again and again", () => {
-    it("come at once and then more and more seldom, down to one a minute", () => {
+describe("the log lines of a polling loop", () => {
+    it("appear immediately, then at growing intervals of up to a minute", () => {
         let now = 0;
         const isTime = seldom(() => now);
         const due = Array.from({ length: 300 }, (_, second) => second).filter((second) => {

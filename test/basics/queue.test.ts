@@ -30,7 +30,7 @@ describe("a queue", () => {
     const late = (): Error => new Error("late");
     const soon = (): Deadline => Deadline.after(60_000);
 
-    it("lets so many in at once, and the others in their order", async () => {
+    it("admits callers up to its limit, and the rest in order", async () => {
         const queue = new Queue(2);
         for (const name of ["a", "b", "c", "d"]) void queue.run(stay(name));
         await nextTurn();
@@ -41,7 +41,7 @@ describe("a queue", () => {
         assert.deepEqual(inside, ["c", "d"]);
     });
 
-    it("gives the place of one that fails to the next one", async () => {
+    it("passes a failed caller's slot to the next one", async () => {
         const queue = new Queue(1);
         const failing = queue.run(() => Promise.reject(new Error("failed")));
         void queue.run(stay("next"));
@@ -50,7 +50,7 @@ describe("a queue", () => {
         assert.deepEqual(inside, ["next"]);
     });
 
-    it("holds one back that accepts fewer beside itself, and whoever comes later with it", async () => {
+    it("holds back a caller with a lower limit, and all callers behind it", async () => {
         const queue = new Queue(3);
         const ahead: number[] = [];
         const waiting = (count: number): void => void ahead.push(count);
@@ -63,7 +63,7 @@ describe("a queue", () => {
         assert.deepEqual(inside, ["alone", "later"]);
     });
 
-    it("gives up at a deadline, and lets the others in all the same", async () => {
+    it("drops a waiter at its deadline, and still admits the others", async () => {
         const queue = new Queue(1);
         const leave = await queue.enter(soon(), late);
         await assert.rejects(queue.enter(Deadline.after(0), late), /late/);
@@ -74,7 +74,7 @@ describe("a queue", () => {
         assert.equal(queue.busy, 1, "a place is given back once");
     });
 
-    it("is lowered, to one at least, and opened to everybody", async () => {
+    it("can have its limit removed, or lowered to no less than one", async () => {
         const queue = new Queue(8);
         queue.lowerTo(0);
         for (const name of ["a", "b", "c"]) void queue.run(stay(name));
@@ -85,7 +85,7 @@ describe("a queue", () => {
         assert.deepEqual(inside, ["a", "b", "c"]);
     });
 
-    it("of a name is nobody else's", async () => {
+    it("is independent of queues with other names", async () => {
         const queues = new Queues();
         const ahead: number[] = [];
         for (const name of ["x", "x", "y"]) {

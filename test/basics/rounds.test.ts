@@ -16,8 +16,8 @@ function heldRounds(patience?: number) {
 
 const turns = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe("what is found out in rounds", () => {
-    it("serves all who ask at once with one round", async () => {
+describe("batching reads in rounds", () => {
+    it("serves concurrent callers with one read", async () => {
         const { begun, rounds } = heldRounds();
         const answers = ["a", "b", "c"].map((question) => rounds.ask(question));
         await turns();
@@ -28,7 +28,7 @@ describe("what is found out in rounds", () => {
         assert.equal(begun.length, 1);
     });
 
-    it("never gives anybody what was begun before they asked", async () => {
+    it("never returns a read that started before the call", async () => {
         const { begun, rounds } = heldRounds();
         const first = rounds.ask("a");
         await turns();
@@ -43,7 +43,7 @@ describe("what is found out in rounds", () => {
         assert.deepEqual([await first, await Promise.all(later)], ["round 1", ["round 2", "round 2"]]);
     });
 
-    it("tells a failure to those of its round, and goes on with the next one", async () => {
+    it("reports a failure only to that round's callers, and continues", async () => {
         const { begun, rounds } = heldRounds();
         const failing = rounds.ask("a");
         await turns();
@@ -55,7 +55,7 @@ describe("what is found out in rounds", () => {
         assert.equal(await next, "round 2");
     });
 
-    it("rests after a round that served many for as long as that took, and not after one that served one", async () => {
+    it("pauses for a round's duration only if that round had several callers", async () => {
         const { begun, rounds } = heldRounds();
         const took = async (questions: readonly string[]): Promise<number> => {
             const answers = questions.map((question) => rounds.ask(question));

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { allPrintable, counted, firstLine, printable, shortList } from "../../provider/basics/text";
 
-describe("a list in a line for people", () => {
-    it("is whole while it is short", () => {
+describe("a list in a message", () => {
+    it("is complete if it is short", () => {
         assert.equal(shortList([]), "");
         assert.equal(shortList(["w1", "w2", "w3", "w4", "w5"]), "w1, w2, w3, w4, w5");
     });
 
-    it("is cut short, and says how much is left out", () => {
+    it("is truncated with a count of the omitted items", () => {
         assert.equal(shortList(["w1", "w2", "w3", "w4", "w5", "w6", "w7"]), "w1, w2, w3, w4, w5, 2 more");
         assert.equal(shortList(["a is late", "b is late", "c is late"], 1, "; "), "a is late; 2 more");
     });
@@ -23,20 +23,20 @@ describe("a number of things", () => {
 });
 
 describe("the first line of a text", () => {
-    it("is the text where it has no other", () => {
+    it("is the whole text if that has only one line", () => {
         assert.equal(firstLine("one\ntwo\nthree"), "one");
         assert.equal(firstLine("one"), "one");
         assert.equal(firstLine(""), "");
     });
 });
 
-describe("a text that may be printed", () => {
-    it("is as it was where it only has letters, tabs and ends of lines", () => {
+describe("printable text", () => {
+    it("keeps letters, tabs and line breaks", () => {
         const text = "Ünïcode 漢字 👍\n\tindented";
         assert.equal(printable(text), text);
     });
 
-    it("has no colours, and nothing that moves a cursor, names a window, rings or turns the direction of writing", () => {
+    it("has no colours, cursor movements, window titles, bells or bidirectional controls", () => {
         assert.equal(printable("\u001b[31mred\u001b[0m, one\r\ntwo"), "red, one\ntwo");
         for (const evil of [
             "\u001b[\u001b[2J2J",
@@ -52,7 +52,7 @@ describe("a text that may be printed", () => {
         }
     });
 
-    it("is every text in plain data, keys too, and all else stays", () => {
+    it("replaces every string and key in plain data, and nothing else", () => {
         const data = { "a\u001b": ["\u001b[2Jx", 1n, null, { b: undefined, c: true }] };
         assert.deepEqual(allPrintable(data), { "a\ufffd": ["x", 1n, null, { b: undefined, c: true }] });
     });

@@ -16,17 +16,17 @@ async function printed(error: unknown): Promise<string> {
 }
 
 describe("an error that Pulumi prints", () => {
-    it("is told by its message alone where it is one of this package's", async () => {
+    it("is reduced to its message if it is an MkeError", async () => {
         const error = new RefusedError({ stage: "planning the operation", what: "it may not go", topic: "quorum" });
         assert.equal(await printed(error), "c2: failed; see the error for details");
         assert.match(error.message, /^planning the operation: it may not go\nRunbook: /);
     });
 
-    it("keeps its stack where it is a fault", async () => {
+    it("keeps its stack if it is unexpected", async () => {
         assert.match(await printed(new TypeError("x is undefined")), /TypeError: x is undefined\n {4}at .*told-once/);
     });
 
-    it("leaves an answer as it is", async () => {
+    it("does not affect a successful result", async () => {
         assert.equal(await toldOnce("c2", async () => 1), 1);
     });
 });

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { inTurn } from "../../provider/basics/turns";
 
-describe("many who wait for the same thing", () => {
-    it("go on one by one, with a turn of the event loop in between", async () => {
+describe("the waiters of a shared promise", () => {
+    it("resume in separate iterations of the event loop", async () => {
         let turns = 0;
         let isOver = false;
         const count = (): void => {
@@ -18,7 +18,7 @@ describe("many who wait for the same thing", () => {
         assert.equal(new Set(seen.map(([, turn]) => turn)).size, 5);
     });
 
-    it("hear of its failure", async () => {
+    it("receive its rejection", async () => {
         await assert.rejects(inTurn(Promise.reject(new Error("it is not"))), /it is not/);
     });
 });

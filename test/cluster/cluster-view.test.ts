@@ -59,7 +59,7 @@ describe("the view of a cluster", () => {
         assert.equal(leaderId, 2n);
     });
 
-    it("tells when each kubelet renewed its Lease, by the API server's clock as it answered for them", async () => {
+    it("reports each kubelet's last Lease renewal, with the API server's time of that response", async () => {
         const asked: string[] = [];
         const leases = [
             { name: "c1", renewTime: "2026-11-29T14:00:00.000000Z" },
@@ -84,14 +84,14 @@ describe("the view of a cluster", () => {
         assert.deepEqual(asked, ["kube-node-lease"]);
     });
 
-    it("takes a member for unhealthy that refuses, is not ready, or shows another cluster", async () => {
+    it("marks a member unhealthy if it refuses connections, is not ready or serves another cluster", async () => {
         const { members } = await look({
             servers: { "127.0.0.1": { ready: false }, "10.0.0.2": { clusterId: "another" } },
         });
         assert.deepEqual(healths(members), ["c1 unhealthy", "c2 unhealthy", "c3 unhealthy"]);
     });
 
-    it("wants to see our lock at the version written or a later one, during an operation", async () => {
+    it("requires the operation's Lease, at the written version or later", async () => {
         const shown = (lease: Partial<LeaseObject>): FakeKubeAnswers => ({ lease: { ...LEASE, ...lease } });
         const check = async (lease: Partial<LeaseObject>): Promise<string | undefined> => {
             const { members } = await look({ servers: { "10.0.0.2": shown(lease) } }, { lease: LEASE });
@@ -106,7 +106,7 @@ describe("the view of a cluster", () => {
         assert.equal(members[2]?.health, "unhealthy", "no lock there at all");
     });
 
-    it("asks a member one question at a time, and no other one where the first is answered with a failure", async () => {
+    it("queries a member sequentially, and stops if the first request fails", async () => {
         const asked: string[] = [];
         let open = 0;
         const answer = async <T>(name: string, value: T): Promise<T> => {
@@ -139,7 +139,7 @@ describe("the view of a cluster", () => {
         assert.deepEqual(asked, ["ready"]);
     });
 
-    it("falls back to the ControlNode's other address only where nobody answers at the peer address", async () => {
+    it("falls back to the ControlNode's other address only if the peer address does not respond", async () => {
         const controlNodes = [
             controlNode("c2", "10.0.0.2", "192.168.0.2", "c2"),
             controlNode("c3", "10.0.0.3", "192.168.0.3"),
@@ -155,7 +155,7 @@ describe("the view of a cluster", () => {
         assert.deepEqual(healths(members), ["c1 healthy", "c2 healthy", "c3 unhealthy"]);
     });
 
-    it("is one for all who look at the same time, and a later one for who asks after it began", async () => {
+    it("is shared by concurrent callers, but not with callers that arrive after the read began", async () => {
         let begun = 0;
         let nodes: NodeObject[] = [];
         const gates: (() => void)[] = [];
@@ -181,7 +181,7 @@ describe("the view of a cluster", () => {
         assert.equal(begun, 2);
     });
 
-    it("shows each of them the health of the members by its own lock, and asks a member once for all", async () => {
+    it("checks member health against each caller's own lock, with one query per member", async () => {
         const labels = { "app.kubernetes.io/managed-by": "pulumi-mke" };
         const lock = (name: string): LeaseObject => ({ ...LEASE, name, uid: name, labels });
         const [ours, theirs] = [lock("l1"), lock("l2")];
@@ -209,7 +209,7 @@ describe("the view of a cluster", () => {
         assert.deepEqual(asked, Array(3).fill("app.kubernetes.io/managed-by=pulumi-mke"));
     });
 
-    it("of one cluster is never shown for another one, nor through another controller", async () => {
+    it("is never shared across clusters or controllers", async () => {
         const [one, other] = [
             connectionTo({}),
             connectionTo({ etcd: fakeEtcd({ alarms: async () => ["NOSPACE on 1"] }) }),
@@ -223,7 +223,7 @@ describe("the view of a cluster", () => {
         );
     });
 
-    it("is read anew once this process has changed something", async () => {
+    it("is read again after this process has changed something", async () => {
         const asked: string[] = [];
         const connection = connectionTo({ asked });
         const readAgain = async (): Promise<number> => {
@@ -241,7 +241,7 @@ describe("the view of a cluster", () => {
         await assert.rejects(look({ etcd: fakeEtcd({ members: () => Promise.reject(noLeader) }) }), noLeader);
     });
 
-    it("fails, and is worth another try elsewhere, when the helper has left its etcd since, or serves another one", async () => {
+    it("fails with a retryable error if the helper has left etcd or serves another etcd cluster", async () => {
         for (const [clusterId, members] of [
             [ETCD_CLUSTER_ID, MEMBERS.slice(1)],
             [0xbadn, MEMBERS],
@@ -260,7 +260,7 @@ describe("the view of a cluster", () => {
         await assert.rejects(reading, TimeoutError);
     });
 
-    it("knows a member without a name and a learner", async () => {
+    it("includes unnamed members and learners", async () => {
         const members = [
             ...MEMBERS.slice(0, 1),
             { id: 9n, name: "", peerUrls: ["https://10.0.0.9:2380"], learner: true },
@@ -271,12 +271,12 @@ describe("the view of a cluster", () => {
     });
 });
 
-describe("where a member's API server is asked", () => {
+describe("the address of a member's API server", () => {
     it("is never found by a name", () => {
         assert.deepEqual(apiAddresses(["10.0.0.2"], [controlNode("c2", "10.0.0.7", "c2")]), ["10.0.0.2"]);
     });
 
-    it("leaves out names and doubles", () => {
+    it("excludes host names and duplicates", () => {
         assert.deepEqual(apiAddresses(["10.0.0.2"], [controlNode("c2", "10.0.0.2", "fd00::2", "c2")]), [
             "10.0.0.2",
             "fd00::2",

@@ -30,7 +30,7 @@ interface Machine {
     readonly etcd?: Partial<Record<keyof Etcd, () => unknown>>;
 }
 
-describe("finding a controller to work through", () => {
+describe("finding a helper controller", () => {
     let adminConf: string;
     let caFingerprint: string;
     let opened: string[];
@@ -90,7 +90,7 @@ describe("finding a controller to work through", () => {
         },
     });
 
-    it("only to read, takes the first usable one in the program's order and does not bother the others", async () => {
+    it("uses the first usable controller for reads, without contacting the others", async () => {
         const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { onlyToRead: true });
         assert.deepEqual(opened, ["10.0.0.1"]);
         assert.deepEqual(helperFacts, {
@@ -128,7 +128,7 @@ describe("finding a controller to work through", () => {
         assert.equal(found.helperFacts.address, "10.0.0.2");
     });
 
-    it("skips the unreachable, blank, foreign, and those that are no voter with a leader, each with its reason", async () => {
+    it("skips unreachable, blank, foreign, learner and leaderless controllers, each with its reason", async () => {
         const silent = { state: "silent", reason: "no socket" } as const;
         const status = { memberId: 1n, clusterId: 1n, leaderId: 2n, learner: false, version: "" };
         const machines: Record<string, Machine | undefined> = {
@@ -166,7 +166,7 @@ describe("finding a controller to work through", () => {
         await assert.rejects(connect({ "10.0.0.1": {} }, { pins, candidates: [address(1)] }), /another CA: sha256:/);
     });
 
-    it("asks everybody at the first contact, and takes the first when they agree", async () => {
+    it("queries all controllers on first contact, and uses the first if they agree", async () => {
         const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {}, "10.0.0.3": {} }, { pins: {} });
         assert.equal(helperFacts.address, "10.0.0.1");
         assert.deepEqual(opened.sort(), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
@@ -212,7 +212,7 @@ describe("finding a controller to work through", () => {
         assert.equal(helper.address, "10.0.0.1");
     });
 
-    it("works on once the wrong one is stopped, or no longer named", async () => {
+    it("succeeds once the conflicting controller is stopped or no longer listed", async () => {
         const stopped = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const found = await connect({ "10.0.0.1": stopped, "10.0.0.2": {}, "10.0.0.3": {} });
         assert.equal(found.helperFacts.address, "10.0.0.2");
@@ -221,7 +221,7 @@ describe("finding a controller to work through", () => {
         assert.equal(without.helperFacts.address, "10.0.0.2");
     });
 
-    it("says of a host without a controller only in detail that it does not help, of others why", async () => {
+    it("logs why a candidate was skipped, but for a blank host only at debug", async () => {
         const silent = { state: "silent", reason: "no socket" } as const;
         const blank = (number: number): Machine => ({
             facts: controllerFacts(number, { status: silent, units: { controller: undefined, worker: undefined } }),
@@ -240,7 +240,7 @@ describe("finding a controller to work through", () => {
         });
     });
 
-    it("works through the only member itself beside one whose join never came to any data, and not beside one with data", async () => {
+    it("uses the only member as its own helper if another candidate never got data, but not if it has data", async () => {
         const broken = (etcdDatabase: boolean): Machine => ({
             facts: controllerFacts(1, {
                 status: { state: "silent", reason: "no socket" },
@@ -253,7 +253,7 @@ describe("finding a controller to work through", () => {
         await assert.rejects(connect({ "10.0.0.1": broken(true), "10.0.0.2": restored(2) }, alone), RefusedError);
     });
 
-    it("works through the only member itself beside one that was taken out, once the cluster itself says so", async () => {
+    it("uses the only member as its own helper once the cluster has recorded the other's removal", async () => {
         const idle: Machine = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const nobody = new ConnectionError({ stage: "connecting", what: "Connection refused", refused: true });
         const withoutEtcd: Machine = { etcd: { status: () => Promise.reject(nobody) } };
@@ -271,7 +271,7 @@ describe("finding a controller to work through", () => {
         }
     });
 
-    it("names the others where the target cannot help itself because they are away", async () => {
+    it("names the unreachable controllers that keep the target from being its own helper", async () => {
         const killed = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const withoutLeader = { etcd: { status: async () => ({ memberId: 2n, leaderId: undefined, learner: false }) } };
         const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
@@ -280,7 +280,7 @@ describe("finding a controller to work through", () => {
         });
     });
 
-    it("does not count the target's word, whatever name the program has for it", async () => {
+    it("ignores the target's own report, under any address", async () => {
         const voter = (number: number): Machine => ({
             etcd: { status: async () => ({ memberId: BigInt(number), leaderId: 2n, learner: false }) },
         });
@@ -301,7 +301,7 @@ describe("finding a controller to work through", () => {
         assert.deepEqual(lines, ["skipping controller 10.0.0.1: no response in time"]);
     });
 
-    it("asks one that was too slow once more before a change, where nobody else can be used", async () => {
+    it("retries a slow controller before a change if no other is usable", async () => {
         const slow = new TimeoutError({ stage: "talking over SSH", host: "10.0.0.1", what: "no channel was opened" });
         const members = async (): Promise<unknown> => {
             asked += 1;
@@ -325,7 +325,7 @@ describe("finding a controller to work through", () => {
         );
     });
 
-    it("lists every candidate with its reason when nobody can help, and may be tried again if one was away", async () => {
+    it("lists every candidate's reason if none is usable, and is retryable if one was unreachable", async () => {
         const blank = controllerFacts(2, {
             status: { state: "silent", reason: "" },
             units: { controller: undefined, worker: undefined },
@@ -383,13 +383,13 @@ describe("finding a controller to work through", () => {
         });
     }
 
-    it("takes a storage whose fields are written as null for k0s' own etcd", async () => {
+    it("treats storage with null fields as k0s's managed etcd", async () => {
         const nobodysEtcd = inForce({ type: "etcd", etcd: { externalCluster: null }, kine: null });
         const found = await connect({ "10.0.0.1": nobodysEtcd }, { candidates: [address(1)] });
         assert.equal(found.helperFacts.address, "10.0.0.1");
     });
 
-    it("says how the first controller is made where all that are named are blank, or the node itself", async () => {
+    it("explains how to create the first controller if every candidate is blank or the target", async () => {
         const units = { controller: undefined, worker: undefined };
         const blank = (number: number): Machine => ({
             facts: controllerFacts(number, { status: { state: "silent", reason: "" }, units }),
@@ -422,7 +422,7 @@ describe("finding a controller to work through", () => {
         });
     });
 
-    it("asks for the controllers that the cluster names when nobody else answers", async () => {
+    it("discovers controllers from the cluster if no listed one responds", async () => {
         const pins = { clusterId: "ours" };
         const machines = { "10.0.0.6": { clusterId: "ours" } };
         const lastResort = async (): Promise<ControllerAddress[]> => [address(6)];
@@ -431,7 +431,7 @@ describe("finding a controller to work through", () => {
         assert.deepEqual(opened, ["10.0.0.1", "10.0.0.6"]);
     });
 
-    it("hands on the k0s.yaml as written, with ports and addresses in force", async () => {
+    it("returns the helper's k0s.yaml with its effective ports and addresses", async () => {
         const files = {
             "/run/k0s/k0s.yaml": stringify({
                 spec: {

@@ -31,8 +31,8 @@ function lender() {
 
 const settled = (): Promise<void> => new Promise(setImmediate);
 
-describe("a file that the helper lends", () => {
-    it("is read there once for all who copy it at the same time, also for who comes later", async () => {
+describe("a file that is copied from the helper", () => {
+    it("is downloaded once for all overlapping copies", async () => {
         const { reads, borrow } = lender();
         const first = borrow();
         while (reads[0] === undefined) await settled();
@@ -44,7 +44,7 @@ describe("a file that the helper lends", () => {
         assert.equal(reads.length, 1);
     });
 
-    it("is read anew when nobody copies it any more", async () => {
+    it("is downloaded again after all copies have finished", async () => {
         const { reads, borrow } = lender();
         for (const content of ["abcdef", "uvwxyz"]) {
             const before = reads.length;
@@ -55,7 +55,7 @@ describe("a file that the helper lends", () => {
         }
     });
 
-    it("fails for all of them where its helper is lost, with the reason, and is read anew after that", async () => {
+    it("fails every copy with the cause if the helper is lost, and is then downloaded again", async () => {
         const { reads, borrow } = lender();
         const copies = [borrow(), borrow()];
         while (reads[0] === undefined) await settled();
@@ -67,7 +67,7 @@ describe("a file that the helper lends", () => {
         assert.equal(await again, "abcdef");
     });
 
-    it("goes on for the others where one of them fails", async () => {
+    it("still reaches the other hosts if one copy fails", async () => {
         const { reads, borrow } = lender();
         const failing = borrow(() => Promise.reject(new Error("its disk is full")));
         const other = borrow();

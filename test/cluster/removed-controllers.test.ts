@@ -19,8 +19,8 @@ const joining = (names: readonly string[], more: readonly string[] = [], machine
 });
 const noted = (...list: readonly object[]): Record<string, string> => ({ [REMOVED_ANNOTATION]: JSON.stringify(list) });
 
-describe("which controllers are noted to have been removed", () => {
-    it("is told by any address, in any spelling, of that very etcd cluster", () => {
+describe("the record of removed controllers", () => {
+    it("matches any address in any notation, but only in the same etcd cluster", () => {
         const list = removedIn(noted(C2, { ...C3, addresses: ["fd00::3"] }));
         assert.equal(wasRemoved(list, "10.0.0.2", ALONE), true);
         assert.equal(wasRemoved(list, "C2.example.org.", ALONE), true);
@@ -29,19 +29,19 @@ describe("which controllers are noted to have been removed", () => {
         assert.equal(wasRemoved(list, "10.0.0.4", ALONE), false);
     });
 
-    it("is not told of one whose member is in etcd", () => {
+    it("does not match a controller that is still an etcd member", () => {
         const list = removedIn(noted(C2));
         assert.equal(wasRemoved(list, "10.0.0.2", { ...ALONE, members: [{ id: 0xb2n }] }), false);
     });
 
-    it("is nobody in a cluster without the note, or with one that cannot be read", () => {
+    it("is empty if the annotation is missing or malformed", () => {
         for (const text of ["no JSON", "{}", "[null, 1, {}]"]) {
             assert.deepEqual(removedIn({ [REMOVED_ANNOTATION]: text }), []);
         }
         assert.deepEqual(removedIn({}), []);
     });
 
-    it("keeps what is noted of another member, whatever addresses both machines have", () => {
+    it("keeps another member's entry if the machines share addresses", () => {
         const c2 = { ...C2, addresses: [...C2.addresses, BRIDGE], machineId: "m2" };
         const c3 = { ...C3, addresses: [...C3.addresses, BRIDGE], machineId: "m3" };
         assert.deepEqual(JSON.parse(withRemoved(noted(c2), c3)), [c2, c3]);
@@ -49,7 +49,7 @@ describe("which controllers are noted to have been removed", () => {
         assert.deepEqual(JSON.parse(withRemoved(noted(before), C2)), [before, C2]);
     });
 
-    it("adds to what is noted of the same member, whose machine may not answer the second time", () => {
+    it("merges entries for the same member, whose machine may be unreachable the second time", () => {
         const first = { ...C2, machineId: "m2" };
         const again = { ...C2, addresses: ["10.0.0.2"] };
         assert.deepEqual(JSON.parse(withRemoved(noted(first, C3), again)), [
@@ -58,14 +58,14 @@ describe("which controllers are noted to have been removed", () => {
         ]);
     });
 
-    it("keeps the last removal at an address, and so many at most", () => {
+    it("keeps the latest removal per address, up to a limit", () => {
         const again = { ...C2, memberId: "b9" };
         assert.deepEqual(JSON.parse(withRemoved(noted(C2, C3), again)), [C3, again]);
         const many = Array.from({ length: 20 }, (_, at) => ({ ...C3, addresses: [`10.0.1.${at}`] }));
         assert.deepEqual(JSON.parse(withRemoved(noted(...many), C2)), [...many.slice(-15), C2]);
     });
 
-    it("forgets one whose address a controller joins with, or whose machine it is", () => {
+    it("drops an entry when a controller joins with its address or machine ID", () => {
         assert.equal(withJoined(noted(C2, C3), joining(["10.0.0.2"])), JSON.stringify([C3]));
         assert.equal(withJoined(noted(C2), joining(["c2.example.org", "10.0.0.9"])), null);
         assert.equal(
@@ -76,7 +76,7 @@ describe("which controllers are noted to have been removed", () => {
         assert.equal(withJoined(noted({ ...C2, machineId: "" }), joining(["10.0.0.4"], [], "")), undefined);
     });
 
-    it("is the same for others with an address of the joiner, that only counts for them no longer", () => {
+    it("removes only the joiner's addresses from other entries", () => {
         const shared = { ...C2, addresses: [...C2.addresses, BRIDGE], machineId: "m2" };
         const left = withJoined(noted(shared), joining(["10.0.0.4"], [BRIDGE]));
         assert.equal(left, JSON.stringify([{ ...shared, addresses: C2.addresses }]));

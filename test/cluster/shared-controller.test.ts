@@ -21,7 +21,7 @@ import { CLUSTER_ID, controllerFacts, ETCD_CLUSTER_ID, fakeEtcd, fakeKube, MEMBE
 
 const LOGIN = { user: "root", port: 22, privateKey: "a key", dialErrorLimit: 1, perDialTimeout: 1 } as Connection;
 
-describe("the way to a controller, in one process", () => {
+describe("the shared connection to a controller", () => {
     let adminConf: string;
     let world: World;
     /** Timers go on as always, and faster where something is waited for. */
@@ -57,20 +57,20 @@ describe("the way to a controller, in one process", () => {
     const change = (more?: Partial<HelperRequest>) => world.connect(more);
     const read = (more?: Partial<HelperRequest>) => world.connect({ onlyToRead: true, ...more });
 
-    it("is made once for all who change something at the same time, with one look at each controller", async () => {
+    it("is opened once for concurrent changes, with one probe per controller", async () => {
         const found = await Promise.all(Array.from({ length: 50 }, () => change()));
         assert.deepEqual(world.counts, { probes: 3, files: 12, kubes: 3, etcds: 3, closed: 0 });
         assert.equal(new Set(found.map(({ kube }) => kube)).size, 1);
     });
 
-    it("is looked at anew for every change that comes later, and its clients stay", async () => {
+    it("is inspected again for every later change, but keeps its clients", async () => {
         const first = await change();
         const second = await change();
         assert.equal(second.kube, first.kube);
         assert.deepEqual(world.counts, { probes: 6, files: 12, kubes: 3, etcds: 3, closed: 0 });
     });
 
-    it("was not agreed on for who asks after that was begun", async () => {
+    it("is checked again for a caller that arrives after a check has begun", async () => {
         const [first, second] = [gate(), gate()];
         world.before = first.opened;
         const asking = change();
@@ -88,7 +88,7 @@ describe("the way to a controller, in one process", () => {
         );
     });
 
-    it("serves who only looks without a command, however many they are", async () => {
+    it("serves any number of readers without a remote command", async () => {
         await Promise.all(Array.from({ length: 50 }, () => read()));
         for (let time = 0; time < 10; time += 1) {
             pass(3000);
@@ -102,7 +102,7 @@ describe("the way to a controller, in one process", () => {
         assert.equal(world.counts.probes, 2, "its configuration may be a minute old");
     });
 
-    it("is found once for all who come to look while somebody does", async () => {
+    it("shares an inspection in progress among readers", async () => {
         const { opened, open } = gate();
         world.before = opened;
         const first = read();
@@ -113,7 +113,7 @@ describe("the way to a controller, in one process", () => {
         assert.deepEqual([ways.size, world.counts.probes, world.identified], [1, 1, 1]);
     });
 
-    it("is asked again by who looks after something failed through it", async () => {
+    it("is checked again for readers after a failure", async () => {
         const connection = await read();
         world.etcdIds.set("10.0.0.1", 0xdefn);
         await assert.rejects(readShared(connection, Deadline.after(5000)), /is not in the list/);
@@ -121,7 +121,7 @@ describe("the way to a controller, in one process", () => {
         assert.deepEqual([helperFacts.etcdClusterId, world.counts.probes], [0xdefn, 2]);
     });
 
-    it("is asked itself, and not what was just found, where it is the only one that is left", async () => {
+    it("is never served from the cache for the last remaining controller", async () => {
         const [alone] = world.candidates();
         const lone = (): Promise<ClusterConnection> =>
             read({ candidates: [], pins: { clusterId: CLUSTER_ID }, ...(alone && { alone }) });
@@ -132,7 +132,7 @@ describe("the way to a controller, in one process", () => {
         await assert.rejects(lone(), LoneControllerError);
     });
 
-    it("is replaced when its connection is lost; who works through the old one is not disturbed", async () => {
+    it("is replaced after SSH is lost, without disturbing users of the old one", async () => {
         const first = await read();
         world.lose("10.0.0.1");
         const second = await read();
@@ -142,7 +142,7 @@ describe("the way to a controller, in one process", () => {
         assert.deepEqual(answers[0], answers[1]);
     });
 
-    it("is replaced when another machine answers there, or when its k0s was started anew", async () => {
+    it("is replaced if the machine has changed or k0s has restarted", async () => {
         const first = await change();
         world.facts.set("10.0.0.1", withInvocation("another"));
         const second = await change();
@@ -154,7 +154,7 @@ describe("the way to a controller, in one process", () => {
         assert.equal(third.helperFacts.machineId, "another machine");
     });
 
-    it("is replaced when its clients do not answer any more and new ones do", async () => {
+    it("is replaced if its clients fail and new ones work", async () => {
         const first = await change();
         world.broken.add(first.etcd);
         const second = await change();
@@ -162,7 +162,7 @@ describe("the way to a controller, in one process", () => {
         assert.notEqual(second.etcd, first.etcd);
     });
 
-    it("is another one for another login, another host key, and another directory", async () => {
+    it("is not shared across credentials, host keys or directories", async () => {
         const connections = await Promise.all([
             read(),
             read({ candidates: world.candidates({ ...LOGIN, privateKey: "another key" }) }),
@@ -173,13 +173,13 @@ describe("the way to a controller, in one process", () => {
         assert.equal(new Set(connections.map(({ kube }) => kube)).size, connections.length);
     });
 
-    it("does not serve who pins another cluster", async () => {
+    it("is refused to a caller that pins another cluster", async () => {
         await read();
         await assert.rejects(read({ pins: { clusterId: "another" } }), /it belongs to another cluster/);
         assert.deepEqual((await read()).helperFacts.clusterId, CLUSTER_ID);
     });
 
-    it("ends a while after the last one who worked through it, and not before; with those to the other controllers", async () => {
+    it("closes with all of its clients some time after its last user, and not before", async () => {
         const [first, second] = [await change(), await change()];
         const third = await read();
         first.close();
@@ -193,7 +193,7 @@ describe("the way to a controller, in one process", () => {
         assert.notEqual(kube, first.kube);
     });
 
-    it("ends also where nobody comes to work through it, whatever the reason", async () => {
+    it("closes even if it is never used", async () => {
         const refused = [
             async (world: World) => void world.etcdIds.set("10.0.0.3", 0xdefn),
             async (world: World) => void (world.pins = { clusterId: "another" }),

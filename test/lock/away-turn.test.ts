@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { anotherProcess, isHeld, LockScene } from "./scene";
 
-describe("turns to be away from a pool", () => {
+describe("turns to disrupt a pool's nodes", () => {
     let scene: LockScene;
 
     beforeEach(() => {
@@ -10,7 +10,7 @@ describe("turns to be away from a pool", () => {
     });
     afterEach(() => scene.end());
 
-    it("are as many as the pool may miss, in this process in the order they were asked for, however long that takes", async () => {
+    it("are limited to maxUnavailable, and granted in order without a timeout within one process", async () => {
         const three = [
             await scene.start(scene.away("w1", 2)),
             await scene.start(scene.away("w2", 2)),
@@ -37,7 +37,7 @@ describe("turns to be away from a pool", () => {
         assert.equal(isHeld(ours), true);
     });
 
-    it("count nodes that are away without one, until they are back", async () => {
+    it("count unavailable nodes that hold no turn, until they recover", async () => {
         const away = ["w2", "w3"];
         const ours = await scene.start(scene.away("w1", 2, away));
         await scene.clock.advance(30_000);
@@ -47,13 +47,13 @@ describe("turns to be away from a pool", () => {
         assert.equal(isHeld(ours), true);
     });
 
-    it("count a node once that is away with a turn, and never the one they are for", async () => {
+    it("count an unavailable node with a turn only once, and never count the requesting node", async () => {
         const first = await scene.start(scene.away("w1", 2));
         const second = await scene.start(scene.away("w2", 2, ["w1", "w2"]));
         assert.deepEqual([first, second].map(isHeld), [true, true]);
     });
 
-    it("are refused in the end, with the names of those that stay away", async () => {
+    it("time out with the names of the nodes that remain unavailable", async () => {
         const ours = await scene.start(scene.away("w1", 1, ["w2", "w3"], { timeoutSeconds: 30 }));
         await scene.clock.advance(31_000);
         assert.match(
@@ -64,7 +64,7 @@ describe("turns to be away from a pool", () => {
         assert.match(atOnce.failure?.message ?? "", /: w2 \(did not wait\)/);
     });
 
-    it("are there at once for a node that is away already, and keep others waiting all the same", async () => {
+    it("are granted immediately to an unavailable node, but still count against others", async () => {
         const others = ["w2", "w3"];
         const healthy = await scene.start(scene.away("w1", 1, others));
         const behind = await scene.start(scene.away("w4", 1, others, { timeoutSeconds: 0 }));
@@ -81,7 +81,7 @@ describe("turns to be away from a pool", () => {
         await healthy.finish();
     });
 
-    it("keep nobody of another pool, and nobody who wants a lock or drains", async () => {
+    it("do not block other pools, locks or drains", async () => {
         const all = [
             await scene.start(scene.away("w1", 1), anotherProcess()),
             await scene.start({ ...scene.away("w2", 1), kind: { away: { ...AWAY, pool: "db" } } }),
@@ -95,7 +95,7 @@ describe("turns to be away from a pool", () => {
         assert.equal(isHeld(all[4] ?? assert.fail()), true);
     });
 
-    it("of a killed run of our own stack are free again when their time is over, also for the same node", async () => {
+    it("are freed on expiry after a killed run of the same stack, also for the same node", async () => {
         for (const node of ["w1", "w2"]) {
             scene.leases.put({
                 name: "pulumi-mke-away-w1",
@@ -111,7 +111,7 @@ describe("turns to be away from a pool", () => {
         }
     });
 
-    it("of two processes that ask in the same moment go to one of them", async () => {
+    it("go to only one of two processes that request them simultaneously", async () => {
         const pair = await Promise.all([
             scene.start(scene.away("w1", 1)),
             scene.start(scene.away("w2", 1), anotherProcess()),

@@ -13,7 +13,7 @@ describe("turns to drain", () => {
     });
     afterEach(() => scene.end());
 
-    it("are taken one at a time, in the order they were asked for, however long that takes", async () => {
+    it("are granted one at a time, in order and without a timeout", async () => {
         const three = [
             await scene.start(scene.drain(1)),
             await scene.start(scene.drain(1)),
@@ -28,7 +28,7 @@ describe("turns to drain", () => {
         assert.match(scene.lines.join("\n"), /waiting for 1 other operation.*\n.*waiting for 2 other/);
     });
 
-    it("are as many as the program says, each with a Lease of its own", async () => {
+    it("are limited as configured, each with its own Lease", async () => {
         const three = [
             await scene.start(scene.drain(2)),
             await scene.start(scene.drain(2)),
@@ -51,14 +51,14 @@ describe("turns to drain", () => {
         assert.equal(isHeld(ours), true);
     });
 
-    it("of another process are waited for as long as any lock", async () => {
+    it("use the lock timeout if another process holds them", async () => {
         await scene.start(scene.drain(1), anotherProcess());
         const ours = await scene.start(scene.drain(1, { timeoutSeconds: 30 }));
         await scene.clock.advance(31_000);
         assert.match(ours.failure?.message ?? "", /pulumi-mke-drain-0 is held by .*gave up after 30 s/);
     });
 
-    it("bind only the operation that is careful: one that accepts two drains beside one that accepts one", async () => {
+    it("apply each operation's own limit, so a limit of two can drain next to a limit of one", async () => {
         const careful = await scene.start(scene.drain(1), anotherProcess());
         const bold = await scene.start(scene.drain(2));
         assert.deepEqual([careful, bold].map(isHeld), [true, true]);
@@ -71,7 +71,7 @@ describe("turns to drain", () => {
         assert.equal(isHeld(next), true);
     });
 
-    it("do not keep anybody from the control plane or a node, nor the other way round", async () => {
+    it("neither block nor are blocked by control plane and node locks", async () => {
         const all = [
             await scene.start(scene.drain(1), anotherProcess()),
             await scene.start(scene.controlPlane()),
@@ -81,7 +81,7 @@ describe("turns to drain", () => {
         assert.ok(scene.leases.get(CONTROL_PLANE));
     });
 
-    it("of a killed run of our own stack are free again when their time is over, those of others are not", async () => {
+    it("are freed on expiry after a killed run of the same stack, but not of another stack", async () => {
         scene.leases.put({ name: FIRST, holder: "org/project/stack/w1/0a0a" });
         const ours = await scene.start(scene.drain(1));
         await scene.clock.advance(66_000);
@@ -93,7 +93,7 @@ describe("turns to drain", () => {
         assert.match(second.failure?.message ?? "", /stale.*\n.*`lock\.adoptStale: true`/);
     });
 
-    it("wait for a living holder where a dead one takes only one of two", async () => {
+    it("wait for the live holder if a dead one occupies only one of two slots", async () => {
         scene.leases.put({ name: FIRST, holder: "org/project/other/w1/0a0a" });
         const theirs = await scene.start(scene.drain(2), anotherProcess());
         const ours = await scene.start(scene.drain(2, { adoptStale: false }));
@@ -106,7 +106,7 @@ describe("turns to drain", () => {
         assert.ok(scene.leases.get(SECOND));
     });
 
-    it("of two processes that ask in the same moment go to one of them", async () => {
+    it("go to only one of two processes that request them simultaneously", async () => {
         const other = anotherProcess();
         for (let round = 0; round < 20; round += 1) {
             const pair = [scene.start(scene.drain(1)), scene.start(scene.drain(1), other)];

@@ -18,7 +18,7 @@ function leaseWith(annotations: Readonly<Record<string, string>>): ReturnType<ty
 }
 
 describe(`notes in the cluster, damaged (${FUZZ})`, () => {
-    it("of operations are none, or such that can be worked with; the whole ones stay", () => {
+    it("of operations are either ignored or usable, and intact ones are kept", () => {
         fc.assert(
             fc.property(altered(RECORD), altered([OTHER, OTHER]), (latest, earlier) => {
                 const lease = leaseWith({
@@ -36,7 +36,7 @@ describe(`notes in the cluster, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("of operations that are cut off are none", () => {
+    it("of operations are ignored if they are truncated", () => {
         const text = JSON.stringify(RECORD);
         fc.assert(
             fc.property(fc.nat(text.length - 1), (end) => {
@@ -45,7 +45,7 @@ describe(`notes in the cluster, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("of removed controllers never say that one has gone which nobody noted", () => {
+    it("of removed controllers never report a removal that was not recorded", () => {
         const gone = { addresses: ["10.0.0.13"], memberId: "cd34", etcdClusterId: "ef", machineId: "m" };
         const joining = { names: ["10.0.0.14"], addresses: ["10.0.0.14"], machineId: "n" };
         const text = JSON.stringify([gone, { ...gone, memberId: "12" }]);

@@ -41,7 +41,7 @@ describe("a lock that is held", () => {
         await operation.held?.prove();
     });
 
-    it("is proven by reading the Lease again", async () => {
+    it("is verified by rereading the Lease", async () => {
         const { held } = await scene.start(scene.controlPlane());
         await held?.prove();
         // a Lease that is taken over stays the same object
@@ -54,7 +54,7 @@ describe("a lock that is held", () => {
         await assert.rejects(held?.stretch(900) ?? Promise.resolve(), LockError);
     });
 
-    it("is lost when somebody deletes the Lease, and the thief's is left alone", async () => {
+    it("is lost if another client deletes the Lease, and leaves the new holder's Lease alone", async () => {
         const operation = await scene.start(scene.controlPlane());
         scene.leases.remove(CONTROL_PLANE);
         scene.leases.put({ name: CONTROL_PLANE, holder: "a thief" });
@@ -63,13 +63,13 @@ describe("a lock that is held", () => {
         assert.equal(scene.leases.get(CONTROL_PLANE)?.holder, "a thief");
     });
 
-    it("is lost when its Lease was deleted and made again, also with our holder in it", async () => {
+    it("is lost if its Lease is recreated, even with the same holder", async () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.leases.put({ name: CONTROL_PLANE, holder: held?.lease.holder ?? "", uid: "made again" });
         await assert.rejects(held?.prove() ?? Promise.resolve(), LockError);
     });
 
-    it("survives an annotation that somebody else writes", async () => {
+    it("survives another client's annotation", async () => {
         const { held } = await scene.start(scene.controlPlane());
         const lease = scene.leases.get(CONTROL_PLANE);
         assert.ok(lease);
@@ -78,20 +78,20 @@ describe("a lock that is held", () => {
         assert.equal(scene.leases.get(CONTROL_PLANE)?.annotations["note"], "hello");
     });
 
-    it("is not proven once the last renewal is too long ago", async () => {
+    it("fails verification if the last renewal is too old", async () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.leases.failure = apiAway;
         await scene.clock.advance(55_000);
         await assert.rejects(held?.prove() ?? Promise.resolve(), /last renewed 55 s ago and expires after 60 s/);
     });
 
-    it("is not proven by a process that slept through its life", async () => {
+    it("fails verification if the process was suspended past its expiry", async () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.clock.suspend(3_600_000);
         await assert.rejects(held?.prove() ?? Promise.resolve(), LockError);
     });
 
-    it("lives 15 minutes around a join, through an API that is away, and 60 s again afterwards", async () => {
+    it("lasts 15 minutes during a join to survive an API outage, and 60 s afterwards", async () => {
         const { held } = await scene.start(scene.controlPlane());
         await held?.stretch(900);
         assert.equal(scene.leases.get(CONTROL_PLANE)?.durationSeconds, 900);
@@ -104,7 +104,7 @@ describe("a lock that is held", () => {
         assert.equal(held?.lease.resourceVersion, scene.leases.get(CONTROL_PLANE)?.resourceVersion);
     });
 
-    it("is given back once the API answers again, or through another controller before that", async () => {
+    it("is released once the API responds again, or earlier through another controller", async () => {
         const late = await scene.start(scene.controlPlane());
         scene.leases.failure = apiAway;
         const finishing = late.finish();
@@ -130,7 +130,7 @@ describe("a lock that is held", () => {
         assert.deepEqual([scene.leases.get(CONTROL_PLANE), isClosed], [undefined, true]);
     });
 
-    it("shows what the operation is about, and no more once it succeeded", async () => {
+    it("records the operation until it succeeds", async () => {
         const operation = await scene.start(scene.controlPlane());
         await operation.held?.record(RECORD);
         assert.deepEqual(
@@ -141,7 +141,7 @@ describe("a lock that is held", () => {
         assert.equal(scene.leases.get(CONTROL_PLANE), undefined);
     });
 
-    it("leaves behind what a failed operation was about, for the next holder", async () => {
+    it("leaves a failed operation's record for the next holder", async () => {
         const failed = await scene.start(scene.controlPlane());
         await failed.held?.record(RECORD);
         await failed.finish(new Error("broken"));
@@ -156,7 +156,7 @@ describe("a lock that is held", () => {
         );
     });
 
-    it("keeps what is unfinished elsewhere through other operations, until that one is brought to its end", async () => {
+    it("keeps the records of other unfinished operations until they complete", async () => {
         const about = (target: string): object => ({ owner: "me", target });
         const killed = await scene.start(scene.controlPlane(about("c3")));
         await killed.held?.record(RECORD);
@@ -191,7 +191,7 @@ describe("a lock that is held", () => {
         assert.deepEqual(JSON.parse(latest() ?? ""), RECORD);
     });
 
-    it("asks nothing of a cluster that ended with the operation", async () => {
+    it("sends no request after the operation has destroyed the cluster", async () => {
         const operation = await scene.start(scene.controlPlane());
         const before = scene.leases.writes.length;
         operation.held?.forget();
@@ -202,7 +202,7 @@ describe("a lock that is held", () => {
         assert.deepEqual(scene.lines, []);
     });
 
-    it("finds what a killed operation was about", async () => {
+    it("finds the record of a killed operation", async () => {
         const annotations = { "pulumi-mke/operation": JSON.stringify(RECORD) };
         scene.leases.put({ name: CONTROL_PLANE, holder: "org/project/stack/c3/0a0a", annotations });
         const operation = await scene.start(scene.controlPlane());

@@ -23,7 +23,7 @@ describe("the lock of a cluster", () => {
             assert.equal(scene.leases.get(CONTROL_PLANE), undefined);
         });
 
-        it("gives it back when the operation fails, with the operation's error", async () => {
+        it("releases it if the operation fails, and rethrows the error", async () => {
             const operation = await scene.start(scene.node("w1"));
             assert.ok(scene.leases.get("pulumi-mke-node-w1"));
             await operation.finish(new Error("broken"));
@@ -31,7 +31,7 @@ describe("the lock of a cluster", () => {
             assert.equal(scene.leases.get("pulumi-mke-node-w1"), undefined);
         });
 
-        it("aborts at once with a time limit of 0, and names holder, place, age and the way out", async () => {
+        it("fails immediately with a timeout of 0, and reports the holder, its host, its age and the next step", async () => {
             scene.leases.put({ name: CONTROL_PLANE, holder: "their/stack/c1/0a0a", durationSeconds: 900 });
             await scene.clock.advance(90_000);
             const { failure } = await scene.start(scene.controlPlane({ timeoutSeconds: 0 }));
@@ -43,7 +43,7 @@ describe("the lock of a cluster", () => {
             assert.match(failure.message, /kubectl -n kube-system delete lease pulumi-mke-control-plane/);
         });
 
-        it("waits as long as it is told to while the other renews, and says so more and more seldom", async () => {
+        it("waits until the timeout while the holder renews, and logs at growing intervals", async () => {
             scene.leases.put({ name: CONTROL_PLANE });
             const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 300 }));
             for (let second = 0; second < 299; second += 1) {
@@ -60,7 +60,7 @@ describe("the lock of a cluster", () => {
             );
         });
 
-        it("gets it soon after the other lets go", async () => {
+        it("succeeds soon after the holder releases it", async () => {
             scene.leases.put({ name: CONTROL_PLANE });
             const operation = await scene.start(scene.controlPlane());
             assert.equal(isHeld(operation), false);
@@ -69,7 +69,7 @@ describe("the lock of a cluster", () => {
             assert.equal(isHeld(operation), true);
         });
 
-        it("waits out an API that is away, and fails with its error at the end", async () => {
+        it("waits during an API outage, and finally fails with the API's error", async () => {
             scene.leases.failure = apiAway;
             const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 30 }));
             assert.equal(operation.ended, false);
@@ -77,7 +77,7 @@ describe("the lock of a cluster", () => {
             assert.deepEqual(operation.failure, apiAway.advising("To allow more time, raise `timeouts.lock`."));
         });
 
-        it("pauses, and ends in time, where somebody else is always faster", async () => {
+        it("pauses between attempts and times out if another client always writes first", async () => {
             scene.leases.put({ name: CONTROL_PLANE, holder: "" });
             let tries = 0;
             scene.leases.kube.replaceLease = async () => void (tries += 1);
@@ -89,7 +89,7 @@ describe("the lock of a cluster", () => {
             assert.match(operation.failure.message, /has no holder, .* \(gave up after 30 s\)\n.* --watch/);
         });
 
-        it("finds its own Lease when the answer to its creation was lost", async () => {
+        it("recognises its own Lease if the response to its creation was lost", async () => {
             let answersLost = 1;
             const forgetful: Kube = {
                 ...scene.leases.kube,
@@ -154,7 +154,7 @@ describe("the lock of a cluster", () => {
             assert.deepEqual(operations.map(isHeld), [true, true, true]);
         });
 
-        it("of different clusters do not know of each other", async () => {
+        it("on different clusters do not block each other", async () => {
             await scene.start(scene.controlPlane());
             const elsewhere = new FakeLeases(scene.clock);
             const other = await scene.start(scene.controlPlane({ clusterId: "elsewhere", kube: () => elsewhere.kube }));
@@ -203,7 +203,7 @@ describe("the lock of a cluster", () => {
             }
         });
 
-        it("are not kept waiting by an operation of the same process that ended without an API to tell it to", async () => {
+        it("are not blocked by a finished operation of the same process that could not release its lock", async () => {
             const first = await scene.start(scene.controlPlane());
             scene.leases.failure = apiAway;
             const finishing = first.finish();

@@ -63,7 +63,7 @@ describe("the lock of a node covers its machine", () => {
         assert.equal(scene.leases.get("pulumi-mke-node-a")?.holder, "");
     });
 
-    it("and not that of an earlier holder, nor where an earlier version wrote no machine", async () => {
+    it("but not a previous holder's machine, nor any if an earlier release recorded none", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: "", annotations: { [MACHINE]: "m1" } });
         const controller = await scene.start(scene.controlPlane());
         assert.equal(scene.leases.get(CONTROL_PLANE)?.annotations[MACHINE], undefined);

@@ -17,7 +17,7 @@ describe("a lock whose holder stopped renewing", () => {
     });
     afterEach(() => scene.end());
 
-    it("of our own stack is taken over when it was seen unchanged for its life, not when it only looks old", async () => {
+    it("is taken over by the same stack after being observed unchanged for its duration, not for an old timestamp", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: OURS });
         await scene.clock.advance(3_600_000);
         const operation = await scene.start(scene.controlPlane());
@@ -29,7 +29,7 @@ describe("a lock whose holder stopped renewing", () => {
         assert.match(scene.lines.join("\n"), /took over the lock pulumi-mke-control-plane of org\/project\/stack\/c1/);
     });
 
-    it("of our own stack lives for the normal time where its Lease does not say for how long", async () => {
+    it("expires after the default duration for the same stack if its Lease specifies none", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: OURS, durationSeconds: 0 });
         const operation = await scene.start(scene.controlPlane());
         await scene.clock.advance(55_000);
@@ -38,14 +38,14 @@ describe("a lock whose holder stopped renewing", () => {
         assert.equal(isHeld(operation), true);
     });
 
-    it("of our own stack is over after the normal life, however long it was stretched, and beyond our patience", async () => {
+    it("expires after the default duration for the same stack, even if it was extended and the timeout has passed", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: OURS, durationSeconds: 900 });
         const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 61 }));
         await scene.clock.advance(66_000);
         assert.equal(isHeld(operation), true);
     });
 
-    it("of another owner is refused as soon as that is certain, with holder, age, and the input that takes it over", async () => {
+    it("is refused to another stack once it is stale, with its holder, its age and the input that takes it over", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: THEIRS });
         await scene.clock.advance(3_600_000);
         const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 600 }));
@@ -60,7 +60,7 @@ describe("a lock whose holder stopped renewing", () => {
         assert.equal(scene.leases.get(CONTROL_PLANE)?.holder, THEIRS, "nothing was changed");
     });
 
-    it("of another owner is not waited for longer than we are told to", async () => {
+    it("is not awaited by another stack beyond the timeout", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: THEIRS, durationSeconds: 900 });
         const atOnce = await scene.start(scene.controlPlane({ timeoutSeconds: 0, adoptStale: true }));
         assert.match(atOnce.failure?.message ?? "", /did not wait/);
@@ -69,7 +69,7 @@ describe("a lock whose holder stopped renewing", () => {
         assert.match(patient.failure?.message ?? "", /gave up after 300 s.*\n.*`timeouts\.lock`.*\n.*#lock-held/);
     });
 
-    it("of another owner is taken over where the program says so, after its whole stretched life", async () => {
+    it("is taken over by another stack with adoptStale, after its full extended duration", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: THEIRS, durationSeconds: 900 });
         const operation = await scene.start(scene.controlPlane({ adoptStale: true }));
         await scene.clock.advance(899_000);
@@ -78,7 +78,7 @@ describe("a lock whose holder stopped renewing", () => {
         assert.equal(isHeld(operation), true);
     });
 
-    it("is not stale because the API was away: nobody could renew it", async () => {
+    it("does not become stale during an API outage, when it could not be renewed", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: THEIRS });
         const operation = await scene.start(scene.controlPlane({ adoptStale: true }));
         await scene.clock.advance(55_000);
@@ -91,14 +91,14 @@ describe("a lock whose holder stopped renewing", () => {
         assert.equal(isHeld(operation), true);
     });
 
-    it("keeps an operation on the control plane out, also when it locks only a node", async () => {
+    it("blocks a control plane operation, even if it locks only a node", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1", holder: THEIRS });
         const operation = await scene.start(scene.controlPlane());
         await scene.clock.advance(66_000);
         assert.match(operation.failure?.message ?? "", /pulumi-mke-node-w1 is held by .*stale/);
     });
 
-    it("loses it before others do what it forbids: a holder that wakes up finds that it is gone", async () => {
+    it("is revoked before a conflicting operation starts, so that a resuming holder finds it gone", async () => {
         let asleep = false;
         const { kube } = scene.leases;
         const replaceLease: Kube["replaceLease"] = (lease) =>
@@ -116,7 +116,7 @@ describe("a lock whose holder stopped renewing", () => {
         await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), /was released by another client/);
     });
 
-    it("may be taken over by another operation of our stack first, which is waited for like any that lives", async () => {
+    it("is awaited normally if another operation of the same stack takes it over first", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: OURS });
         const { kube } = scene.leases;
         let isFirst = true;

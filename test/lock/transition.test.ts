@@ -16,7 +16,7 @@ const record = (more: object = {}): Record<string, string> => ({
     }),
 });
 
-describe("what other operations move", () => {
+describe("the set of nodes that other operations are changing", () => {
     let scene: LockScene;
     let watch: TransitionWatch;
 
@@ -30,31 +30,31 @@ describe("what other operations move", () => {
             .leases("kube-system", "app.kubernetes.io/managed-by=pulumi-mke")
             .then((leases) => watching.look(leases, NODES));
 
-    it("is the node that a Lease names", async () => {
+    it("includes the node that a Lease names", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1" });
         assert.deepEqual(await look(), { nodeNames: ["w1"], undecided: [], controlPlane: false });
     });
 
-    it("is the node at the address in the record of the control plane's Lease, or of the name there", async () => {
+    it("includes the node whose address or name the control plane's Lease records", async () => {
         scene.leases.put({ name: CONTROL_PLANE, annotations: record() });
         assert.deepEqual(await look(), { nodeNames: ["c3"], undecided: [], controlPlane: true });
         scene.leases.put({ name: CONTROL_PLANE, annotations: record({ target: "c3.example.com", nodeName: "c3" }) });
         assert.deepEqual((await look()).nodeNames, ["c3"]);
     });
 
-    it("is no node while the control plane's holder has not said which", async () => {
+    it("is empty until the control plane's holder has recorded its target", async () => {
         scene.leases.put({ name: CONTROL_PLANE });
         assert.deepEqual(await look(), { nodeNames: [], undecided: [], controlPlane: true });
     });
 
-    it("is nothing of our own, of a released Lease, or of one that is only a turn to drain", async () => {
+    it("ignores the caller's own Lease, released Leases and drain turns", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: "us", annotations: record() });
         scene.leases.put({ name: "pulumi-mke-node-w1", holder: "" });
         scene.leases.put({ name: "pulumi-mke-drain-0" });
         assert.deepEqual(await look(), { nodeNames: [], undecided: [], controlPlane: false });
     });
 
-    it("is undecided where the Lease looks old, until it is renewed", async () => {
+    it("is undecided for a Lease with an old timestamp, until it is renewed", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1" });
         await scene.clock.advance(3_600_000);
         assert.deepEqual((await look()).undecided, ["w1"]);
@@ -65,7 +65,7 @@ describe("what other operations move", () => {
         assert.deepEqual(watch.look([behind], NODES), { nodeNames: ["w1"], undecided: [], controlPlane: false });
     });
 
-    it("is nothing any more once its Lease stayed unchanged for its whole life", async () => {
+    it("ignores a Lease that has stayed unchanged for its whole duration", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1", durationSeconds: 900 });
         assert.deepEqual((await look()).nodeNames, ["w1"]);
         await scene.clock.advance(899_000);

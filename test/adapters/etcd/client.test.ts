@@ -23,7 +23,7 @@ describe("etcd that cannot be reached", () => {
         await assert.rejects(connecting, /\/data\/pki\/.* does not exist/);
     });
 
-    it("is a passing failure when nobody listens", async () => {
+    it("fails with a retryable error if the port is closed", async () => {
         const ca = await TestCa.create();
         const { cert, key } = await ca.issue("CN=client");
         const port = await freePort();
@@ -126,7 +126,7 @@ describe("a real etcd of three members", () => {
         assert.deepEqual(c2?.peerUrls, [`https://127.0.0.1:${member("c2").peerPort}`]);
     });
 
-    it("says who it is, in which cluster, and who leads", async () => {
+    it("reports its member ID, cluster ID and leader", async () => {
         const [one, two] = await Promise.all([(await connect("c1")).status(), (await connect("c2")).status()]);
         const { clusterId } = await (await connect("c1")).members();
         assert.deepEqual([one.clusterId, two.clusterId], [clusterId, clusterId]);
@@ -158,7 +158,7 @@ describe("a real etcd of three members", () => {
         });
     });
 
-    it("keeps what it is given on all members, and takes a change only from who has read what is there", async () => {
+    it("replicates a stored value, and rejects a write that is based on an outdated revision", async () => {
         const [one, other] = [await connect("c1"), await connect("c2")];
         assert.equal(await one.kept("test"), undefined);
         assert.equal(await one.keep("test", "first", undefined), true);
@@ -170,7 +170,7 @@ describe("a real etcd of three members", () => {
         assert.equal((await one.kept("test"))?.content, "second");
     });
 
-    it("answers not-found for a member that is gone", async () => {
+    it("returns not-found for a member that was already removed", async () => {
         assert.equal(await (await connect("c1")).removeMember(NO_MEMBER), "not-found");
     });
 
@@ -192,7 +192,7 @@ describe("a real etcd of three members", () => {
         });
     });
 
-    it("fails with a passing error without a majority, and removes a dead member with one", async () => {
+    it("fails with a retryable error without quorum, and removes a dead member with quorum", async () => {
         const etcd = await connect("c1");
         const { members } = await etcd.members();
         const c3 = members.find(({ name }) => name === "c3");

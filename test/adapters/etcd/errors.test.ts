@@ -33,28 +33,28 @@ describe("errors of etcd", () => {
         });
     }
 
-    it("tell a member that is gone", () => {
+    it("recognise a member that was already removed", () => {
         assert.equal(isMemberNotFound(new Error("GRPCNotFoundError: 5 NOT_FOUND: etcdserver: member not found")), true);
         assert.equal(isMemberNotFound(new Error("14 UNAVAILABLE: etcdserver: unhealthy cluster")), false);
     });
 
-    it("take a call without an answer from etcd for a broken connection", () => {
+    it("are connection errors if etcd did not respond", () => {
         const error = failed("14 UNAVAILABLE: No connection established. Last error: connect ECONNREFUSED");
         assert.ok(error instanceof ConnectionError && error.retryable);
         assert.ok(failed("4 DEADLINE_EXCEEDED: Deadline exceeded after 10s") instanceof ConnectionError);
     });
 
-    it("say that a clock may be wrong where the dates of a certificate are", () => {
+    it("suggest checking the clock if a certificate is outside its validity period", () => {
         const error = failed("14 UNAVAILABLE: No connection established. Last error: certificate has expired");
         assert.match(error.message, /has expired\nCompare the clock of this machine/);
     });
 
-    it("prefer the reason why the connection below broke", () => {
+    it("prefer the tunnel's error", () => {
         const reason = new ConnectionError({ stage: "connecting", what: "host key differs", retryable: false });
         assert.equal(etcdError("h", "status", new Error("14 UNAVAILABLE: read ECONNRESET"), reason), reason);
     });
 
-    it("say what was asked, of whom, and what to do about a lost majority", () => {
+    it("name the call and the host, with advice for lost quorum", () => {
         assert.match(
             failed("9 FAILED_PRECONDITION: etcdserver: re-configuration failed due to not enough started members")
                 .message,

@@ -41,8 +41,8 @@ function backUp(values: Partial<typeof VALUES>, prepare: string, look: string) {
     return { ...rest, archive: parseBackupAnswer(said) };
 }
 
-describeHosts("the program that backs a controller up", () => {
-    it("keeps k0s's archive under the time and its name, for root alone, and leaves nothing else", () => {
+describeHosts("the backup script", () => {
+    it("stores a timestamped archive that only root can read, and leaves no other files", () => {
         const { archive, seen, stderr } = backUp(
             {},
             `rmdir -p ${DIRECTORY} 2>/dev/null || true`,
@@ -68,7 +68,7 @@ describeHosts("the program that backs a controller up", () => {
         assert.deepEqual(files, ["etcd-snapshot.db", "k0s.yaml", "pki/ca.key"]);
     });
 
-    it("puts the files that k0s.yaml names in front, with mode and owner, and says which are none", () => {
+    it("prepends the files that k0s.yaml refers to, with mode and owner, and reports missing ones", () => {
         const long = `/etc/k0s/${"long".repeat(30)}.yaml`;
         const files = ["/etc/k0s/keys/enc.yaml", "/etc/k0s/zeros", long, "/etc/none", "/etc/k0s", "/etc/../etc/passwd"];
         const { archive, seen } = backUp(
@@ -94,7 +94,7 @@ describeHosts("the program that backs a controller up", () => {
         ]);
     });
 
-    it("takes files with names of every length that tar treats in its own way", () => {
+    it("archives files at each of tar's name length limits", () => {
         const files = Array.from({ length: 12 }, (_, index) => `/etc/k0s/${"n".repeat(70 + index)}`);
         const { exitCode, seen } = backUp(
             { FILES: files.join("\n") },
@@ -104,7 +104,7 @@ describeHosts("the program that backs a controller up", () => {
         assert.deepEqual([exitCode, seen], [0, [String(files.length + 1)]]);
     });
 
-    it("keeps the last five of its own, whatever else lies there", () => {
+    it("keeps its five latest archives, and ignores unrelated files", () => {
         const old = [1, 2, 3, 4, 5, 6].map((day) => `2026010${day}T000000Z-c${day}-after-remove.tar.gz`);
         const others = ["20250101T000000Z-mine.tar.gz", "k0s_backup_2025.tar.gz", "notes"];
         const { seen } = backUp({}, `cd ${DIRECTORY}; touch ${[...old, ...others].join(" ")}; cd /`, LIST);
@@ -126,7 +126,7 @@ describeHosts("the program that backs a controller up", () => {
         );
     });
 
-    it("never writes over another of the same second and name", () => {
+    it("never overwrites an archive with the same timestamp and name", () => {
         const name = "20260101T000000Z-c3-before-add.tar.gz";
         const { exitCode, stderr, seen } = backUp(
             {},
@@ -139,21 +139,21 @@ describeHosts("the program that backs a controller up", () => {
         assert.deepEqual(seen, [name, "first"]);
     });
 
-    it("keeps the one it just made, also where the clock went back", () => {
+    it("keeps the new archive even if the clock was set back", () => {
         const future = [1, 2, 3, 4, 5].map((day) => `2999010${day}T000000Z-c1-before-add.tar.gz`);
         const { archive, seen } = backUp({}, `cd ${DIRECTORY}; touch ${future.join(" ")}; cd /`, LIST);
         assert.ok(archive !== undefined && seen.includes(archive.path.slice(DIRECTORY.length + 1)));
         assert.equal(seen.length, 5);
     });
 
-    it("gives an archive that is to be fetched another name, and removes none for it", () => {
+    it("names a download-only archive differently, and prunes nothing for it", () => {
         const old = [1, 2, 3, 4, 5, 6].map((day) => `2026010${day}T000000Z-c${day}-after-remove.tar.gz`);
         const { archive, seen } = backUp({ KEEP: "0" }, `cd ${DIRECTORY}; touch ${old.join(" ")}; cd /`, LIST);
         assert.match(archive?.path ?? "", /\/\.outgoing-\d+$/);
         assert.equal(seen.length, 7);
     });
 
-    it("removes what killed backups left, but not what another is working on", () => {
+    it("removes the leftovers of killed backups, but not the files of a running one", () => {
         const { seen } = backUp(
             {},
             `cd ${DIRECTORY}; mkdir .unfinished-99999999 .unfinished-$$; : >.unfinished-99999999/etcd-snapshot.db
@@ -166,7 +166,7 @@ describeHosts("the program that backs a controller up", () => {
         );
     });
 
-    it("leaves nothing behind when k0s fails, and says what k0s said", () => {
+    it("leaves nothing behind if k0s fails, and reports its output", () => {
         const failing = k0s("echo start >$TMPDIR/etcd-snapshot.db; echo 'Error: etcd is gone' >&2; exit 3");
         const { exitCode, stderr, seen } = backUp({}, failing, LIST);
         assert.deepEqual([exitCode, stderr, seen], [3, "Error: etcd is gone\n", []]);
@@ -185,7 +185,7 @@ describeHosts("the program that backs a controller up", () => {
         });
     }
 
-    it("does not ask k0s where the disk has too little space", () => {
+    it("does not run k0s if disk space is insufficient", () => {
         const { exitCode, stderr, seen } = backUp(
             {},
             `mount -t tmpfs -o size=20m tmpfs ${DIRECTORY}; truncate -s 30M /var/lib/k0s/etcd/member/snap/db`,
@@ -243,7 +243,7 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
         });
     });
 
-    it("adds a k0s.yaml where k0s was started with a file of another name, and fails where there is none", () => {
+    it("adds a differently named configuration file as k0s.yaml, and fails if it is missing", () => {
         const renamed = `sed -i s/k0s.yaml/mine.yaml/ /run/k0s/k0s.yaml; mv /etc/k0s/k0s.yaml /etc/k0s/mine.yaml
             mv /run/content/k0s.yaml /run/content/mine.yaml; `;
         const { seen } = backUp({}, renamed, `cd ${DIRECTORY}; tar -xzOf * k0s.yaml`);

@@ -42,7 +42,7 @@ dd if=/dev/zero of="$2" bs=1000 count=20
 EOT
 chmod +x /run/fake/k0s /run/fake/curl`;
 
-describeHosts("a disk that takes nothing more", () => {
+describeHosts("a disk that rejects writes", () => {
     for (const [kind, [breaks, mends, told]] of Object.entries(BROKEN)) {
         it(`and is ${kind} is named by each program that writes, which leaves nothing there and works once it is mended`, () => {
             for (const [name, values, at] of WRITING) {

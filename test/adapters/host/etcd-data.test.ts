@@ -11,19 +11,19 @@ const WRITTEN = Buffer.from(
 );
 const IDS = { memberId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
 
-describe("whose an etcd database is", () => {
-    it("stands in the beginning of its log", () => {
+describe("the member and cluster IDs of an etcd database", () => {
+    it("are read from the start of the write-ahead log", () => {
         assert.deepEqual(etcdIdsIn(WRITTEN), IDS);
         assert.deepEqual(etcdIdsIn(WRITTEN.subarray(0, 56)), IDS, "as much of it as the probe sends");
     });
 
-    it("is not known from a log that is cut short, is empty or is none", () => {
+    it("are unknown if the log is truncated, empty or invalid", () => {
         for (const length of [0, 7, 16, 40]) assert.equal(etcdIdsIn(WRITTEN.subarray(0, length)), undefined);
         assert.equal(etcdIdsIn(Buffer.from("this is a text and no log of etcd at all, however long")), undefined);
         assert.equal(etcdIdsIn(Buffer.alloc(128)), undefined);
     });
 
-    it("is written by the simulation as etcd does it", () => {
+    it("are written in etcd's format by the simulation", () => {
         assert.deepEqual(etcdIdsIn(etcdLog(IDS.memberId, IDS.clusterId)), IDS);
         assert.deepEqual(etcdIdsIn(etcdLog(0xf03n, 1n)), { memberId: 0xf03n, clusterId: 1n });
     });

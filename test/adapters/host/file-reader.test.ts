@@ -28,7 +28,7 @@ describe("the files of a host", () => {
         return [told, stages];
     };
 
-    it("are read with one command where they are asked for in the same turn", async () => {
+    it("are read with one command if they are requested in the same tick", async () => {
         assert.deepEqual(await read(["/a", "/none", "/empty"]), [["hello", undefined, ""], ["reading /a and 2 more"]]);
     });
 
@@ -39,7 +39,7 @@ describe("the files of a host", () => {
         ]);
     });
 
-    it("fail one by one", async () => {
+    it("fail independently", async () => {
         const [found] = await read(["/dir", "/a", "/grown", "/sizeless", "/unanswered"]);
         assert.deepEqual(found, [
             "CommandError: reading /dir on c1: /dir is not a regular file",

@@ -74,7 +74,7 @@ while [ "$index" -lt ${answers.length} ]; do status; echo; index=$((index + 1));
 }
 
 describe(`what a host says, damaged (${FUZZ})`, () => {
-    it("is no answer of a program where its end is missing, whatever was printed around it", () => {
+    it("yields no script result without the end marker, whatever surrounds it", () => {
         const noise = fc.constantFrom("", "Welcome!\n", "===== ", "\n\n", "\0\u001b[2J");
         const code = fc.nat(255);
         fc.assert(
@@ -89,7 +89,7 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("is an error where the probe's answer is cut off anywhere", () => {
+    it("is rejected if the probe's output is truncated at any point", () => {
         fc.assert(
             fc.property(fc.nat(PROBE.length - "\t\n".length), (end) => {
                 assert.equal(readOrFail(PROBE.slice(0, end)), undefined);
@@ -97,7 +97,7 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("is an error, or says the same of k0s, where somebody else prints between it", () => {
+    it("is rejected, or yields the same k0s facts, if other output is interleaved", () => {
         const other = fc.constantFrom(
             "\n",
             "x",
@@ -126,7 +126,7 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("is no status of k0s but the whole one", async () => {
+    it("yields a k0s status only if that is complete", async () => {
         const status = textFixture("status-controller-worker.json");
         const some = Math.ceil(FEWER.numRuns / 2);
         // Half of a directory is another one.
@@ -145,11 +145,11 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         }
     });
 
-    it("never ends a look in another way than by an error", () => {
+    it("makes a probe fail only with a regular error", () => {
         fc.assert(fc.property(damaged(PROBE), (answer) => void readOrFail(answer)));
     });
 
-    it("is no marker of ours where something else stands in it", () => {
+    it("is not accepted as a marker if its content is invalid", () => {
         const marker = JSON.stringify(TRUE.marker);
         const line = /^marker-b64\t.*$/m;
         const withMarker = (text: string): string =>
@@ -168,7 +168,7 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("names no other member than etcd's log does, wherever that is cut off", () => {
+    it("never yields a wrong member from a truncated etcd log", () => {
         const id = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
         fc.assert(
             fc.property(id, id, fc.nat(100), (memberId, clusterId, end) => {
@@ -181,18 +181,18 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => void etcdIdsIn(Buffer.from(bytes))));
     });
 
-    it("is no number without an end in etcd's log", () => {
+    it("is rejected if etcd's log has an unterminated integer", () => {
         const endless = Buffer.alloc(4_000_000, 0xff);
         endless.writeBigUInt64LE(BigInt(endless.length - 8));
         assert.equal(etcdIdsIn(endless), undefined);
     });
 
-    it("is read in no time, however much there is of it", () => {
+    it("is parsed quickly, even if it is large", () => {
         const lines = "mount\t/var/lib/k0s/a\n".repeat(300_000);
         assert.ok(readOrFail(PROBE.replace("end\t", `${lines}end\t`)) !== undefined);
     });
 
-    it("is no join token where it is not the whole one", () => {
+    it("is not accepted as a join token if it is incomplete", () => {
         const kubeconfig = `users:\n- name: kubelet-bootstrap\n  user:\n    token: "abcdef.0123456789abcdef"\n`;
         const token = gzipSync(kubeconfig).toString("base64");
         const idOf = (text: string): string | undefined => {
@@ -208,7 +208,7 @@ describe(`what a host says, damaged (${FUZZ})`, () => {
         assert.equal(idOf(gzipSync(endless).toString("base64")), undefined, "it unpacks to more than anybody sends");
     });
 
-    it("names no backup that is not there", () => {
+    it("never yields a backup that does not exist", () => {
         const answer = `archive /var/lib/k0s-backups/a.tar.gz\nsize 123\nsha256 ${"ab".repeat(32)}\nwithout /etc/x y\n`;
         fc.assert(
             fc.property(damaged(answer), (text) => {

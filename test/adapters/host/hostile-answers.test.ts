@@ -46,7 +46,7 @@ const WHOLE = answer({
 }).split("\n");
 
 describe(`what a host answers (FUZZ_SEED=${FUZZ_SEED})`, () => {
-    it("brings no control characters into facts and errors, wherever it has them", () => {
+    it("never puts control characters into facts or errors", () => {
         const random = new Random(FUZZ_SEED);
         const below = (limit: number): number => Math.floor(random.next() * limit);
         const withEvil = (text: string): string => {

@@ -92,7 +92,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         });
     }
 
-    it("is one clear error with a key that runs another command, and with a password that has expired", async () => {
+    it("fails clearly with a forced command or an expired password", async () => {
         await refused(
             { privateKey: scene.sshd.key("forced") },
             /root cannot run a shell[^]*for backups[^]*ForceCommand/,
@@ -104,7 +104,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         await assert.rejects(look, /the password of \S+ has expired[^]*chage -M -1/);
     });
 
-    it("that waits for input before sudo asks ends in time, and says so", async () => {
+    it("times out with an explanation if it waits for input before sudo's prompt", async () => {
         const { name, password } = user({ ...BASH, sudo: "password", profile: { ".bashrc": "cat >/dev/null\n" } });
         const as = { user: name, sudoPassword: password };
         await openHost(HOST, scene.sshd.connection(as)).hostKeyFingerprint(soon());
@@ -117,7 +117,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         assert.equal(isWritten(), false);
     });
 
-    it("whose command is killed says by what", async () => {
+    it("reports the signal that killed its command", async () => {
         const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
         await assert.rejects(host.runCommand("kill -KILL $$", soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
@@ -126,7 +126,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
         });
     });
 
-    it("that answers with 5 MB of anything shows the end of it, without what moves a cursor", async () => {
+    it("reports only the end of 5 MB of arbitrary output, without control sequences", async () => {
         const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
         const { exitCode, output } = await runAlone(host, "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3", {
             stage: "running a hook",

@@ -60,8 +60,8 @@ function valuesOf(name: ProgramName): string[] {
     return [...new Set(head.match(/\b[A-Z][A-Z0-9_]+\b/g) ?? [])].filter((value) => value !== "TAB");
 }
 
-describeHosts("the values of the programs @long", () => {
-    it("are never run by a shell, whatever is in them", () => {
+describeHosts("script variables @long", () => {
+    it("are never executed by a shell, whatever they contain", () => {
         // It is a command, and meant to run.
         const programs = PROGRAM_NAMES.filter((name) => name !== "run-command");
         const tried = programs.flatMap((name) => {

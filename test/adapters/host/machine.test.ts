@@ -74,7 +74,7 @@ const CASES: readonly {
     { title: "a helper, whoever marked it", id: "m1", marker: OUR_MARKER, machine: { machineId: "m1" }, runs: true },
 ];
 
-describeHosts("a program that changes a host", () => {
+describeHosts("a script that changes a host", () => {
     for (const { title, id, marker, machine, runs } of CASES) {
         it(`${runs ? "runs on" : "does nothing on"} ${title}`, () => {
             const guard = new MachineGuard(machine);
@@ -98,7 +98,7 @@ describeHosts("a program that changes a host", () => {
         });
     }
 
-    it("writes no marker where one appeared since it was looked at, not even between its own look and the writing", () => {
+    it("does not overwrite a marker that appeared after the probe, even just before the write", () => {
         const other = OUR_MARKER.replace("t1", "theirs");
         const { exitCode, seen } = inNamespace(
             "write-file",
@@ -120,7 +120,7 @@ describeHosts("a program that changes a host", () => {
 describe("the guard of an operation", () => {
     const tokens = (guard: MachineGuard): string | undefined => guard.values["ON_TOKENS"];
 
-    it("follows the marks that the operation makes itself", async () => {
+    it("tracks the markers that the operation writes", async () => {
         const guard = new MachineGuard(machineOf({ machineId: "m1", marker: undefined }));
         assert.equal(tokens(guard), "=");
         await guard.marking("t1", async () => assert.equal(tokens(guard), "=\n=t1"));
@@ -129,7 +129,7 @@ describe("the guard of an operation", () => {
         assert.equal(tokens(guard), "=");
     });
 
-    it("takes either mark where it was not seen whether ours was written", async () => {
+    it("accepts both tokens if the outcome of a marker write is unknown", async () => {
         const guard = new MachineGuard({ machineId: "m1", token: "old" });
         await assert.rejects(
             guard.marking("t1", () => Promise.reject(new Error("cut off"))),
@@ -138,7 +138,7 @@ describe("the guard of an operation", () => {
         assert.equal(tokens(guard), "=old\n=t1");
     });
 
-    it("says which machine was decided on, which one answers, and what to do", () => {
+    it("reports the expected machine, the actual machine and the next step", () => {
         const guard = new MachineGuard({ machineId: "m1", token: "t1" });
         const found = (line: string) => (): void =>
             guard.check({ exitCode: 86, stdout: Buffer.from(line), stderr: "" }, "stopping k0s", "10.0.0.1");
@@ -157,7 +157,7 @@ describe("the guard of an operation", () => {
         assert.doesNotThrow(found("the program's own 86"));
     });
 
-    it("goes with every program but those that only look", () => {
+    it("is sent with every script that is not read-only", () => {
         assert.deepEqual(PROGRAM_NAMES.filter(onlyLooks), [
             "probe",
             "read-files",
@@ -182,8 +182,8 @@ describe("the guard of an operation", () => {
     });
 });
 
-describeHosts("our marker", () => {
-    it("is for root alone, and goes with the guard", async () => {
+describeHosts("the ownership marker", () => {
+    it("is readable only by root, and is written under the guard", async () => {
         const sent: ProgramValues[] = [];
         const shell = {
             run: async (_name: string, values: ProgramValues) => {
@@ -200,7 +200,7 @@ describeHosts("our marker", () => {
         assert.deepEqual([FILE, MODE, ON_MACHINE, ON_TOKENS], [MARKER_PATH, "0600", "m1", "=\n=t1"]);
     });
 
-    it("keeps its content where the new one did not arrive whole", () => {
+    it("is unchanged if its replacement arrives incomplete", () => {
         const { exitCode, stderr, seen } = inNamespace(
             "write-file",
             { FILE: MARKER_PATH, MODE: "0600", CONTENT: Buffer.from("hal").toString("base64"), SIZE: "4" },

@@ -52,8 +52,8 @@ describeHosts("the check of k0s's flags", () => {
     }
 });
 
-describeHosts("the programs for labels and services", () => {
-    it("read the rules for labels that were added, whatever they are for", () => {
+describeHosts("the scripts for SELinux labels and services", () => {
+    it("read all locally added label rules", () => {
         const { exitCode, said } = inNamespace(
             "selinux-rules",
             {},
@@ -75,7 +75,7 @@ END`,
         assert.match(stderr, /install policycoreutils-python-utils/);
     });
 
-    it("change rules in one transaction and label only what is there", () => {
+    it("change rules in one transaction, and relabel only existing paths", () => {
         const CHANGES = "fcontext -a -f a -t container_file_t '/etc/cni/.*'\nfcontext -d -f a '/opt/cni/.*'";
         const { exitCode, seen } = inNamespace(
             "selinux-label",
@@ -87,7 +87,7 @@ END`,
         assert.deepEqual(seen, [...CHANGES.split("\n"), "-R /etc/systemd"]);
     });
 
-    it("say what to install where the policy does not know a type", () => {
+    it("name the package to install if the policy lacks a type", () => {
         const CHANGES = "fcontext -a -f a -t nonsense_t '/x'";
         const { exitCode, stderr } = inNamespace("selinux-label", { CHANGES, PATHS: "/etc/systemd" }, SEMANAGE, ":");
         assert.equal(exitCode, 1);

@@ -87,7 +87,7 @@ describe("the host probe's parser", () => {
         assert.deepEqual(args, ["/k0s", "worker", "--registry-token", "--token-file=/etc/k0s/k0stoken"]);
     });
 
-    it("knows where its k0s.yaml has etcd keep its data, and whether that can be told", () => {
+    it("reads etcd's data directories from k0s.yaml, or reports them as unknown", () => {
         const directoriesIn = (text: string): readonly string[] | undefined =>
             parse({ "k0s-config-b64": base64(text) }).data.etcdDirectories;
         const etcd = (args: string): string => `spec: { storage: { etcd: { ${args} } } }`;
@@ -98,19 +98,19 @@ describe("the host probe's parser", () => {
         assert.deepEqual([directoriesIn("a: ["), directoriesIn("")], [undefined, undefined]);
     });
 
-    it("lists as foreign what neither k0s nor we put into the data directory", () => {
+    it("lists entries of the data directory as foreign unless k0s or pulumi-mke created them", () => {
         const names = ["pki", "etcd", "images", "lost+found", "kubelet.conf", "backup of mine", ".pulumi-mke-file-x"];
         const { data } = parse({ "data-dir": "yes", "data-entries-b64": base64(names.join("\n")) });
         assert.deepEqual(data.foreign, ["backup of mine"]);
     });
 
-    it("lists as foreign what kubelet does not put into a root directory of its own", () => {
+    it("lists entries of a separate kubelet root as foreign unless the kubelet created them", () => {
         const names = ["pods", "plugins_registry", "cpu_manager_state", "config.json"];
         const { data } = parse({ "kubelet-entries-b64": base64(names.join("\n")) });
         assert.deepEqual(data.foreignKubelet, ["config.json"]);
     });
 
-    it("does not take for foreign what our marker names, unless that came with a copied disk", () => {
+    it("does not list the marker's files as foreign, unless the marker came from a cloned disk", () => {
         const put = { files: ["/var/lib/k0s/a.cfg", "/var/lib/k0s/d/b"], directories: [], selinux: [], units: [] };
         const foreign = (machineId: string): readonly string[] =>
             parse({
@@ -123,12 +123,12 @@ describe("the host probe's parser", () => {
         assert.deepEqual(foreign("another"), ["a.cfg", "d", "a.cfg.old"]);
     });
 
-    it("spells mount points as they are, outermost first", () => {
+    it("decodes mount points, and sorts them outermost first", () => {
         const mount = ["/var/lib/k0s/a\\040b/c", "/var/lib/k0s", "/var/lib/k0s/a\\040b", "/var/lib/k0s"];
         assert.deepEqual(parse({ mount }).mounts, ["/var/lib/k0s", "/var/lib/k0s/a b", "/var/lib/k0s/a b/c"]);
     });
 
-    it("knows a CA by its public key, and one that cannot be read", () => {
+    it("identifies a CA by its public key, and reports an unreadable one", () => {
         const directory = mkdtempSync(join(tmpdir(), "mke-ca-"));
         try {
             const [key, certificate] = [join(directory, "key"), join(directory, "crt")];
@@ -146,7 +146,7 @@ describe("the host probe's parser", () => {
         }
     });
 
-    it("reads our marker, and fails clearly on one it cannot read", () => {
+    it("parses the marker, and fails clearly if it is malformed", () => {
         assert.deepEqual(parse({ "marker-b64": base64(JSON.stringify(MARKER)) }).marker, MARKER);
         const odd = [{ files: ["/a"] }, { files: ["a"], directories: [], selinux: [], units: [] }, { files: [1] }];
         const odder = odd.map((put) => JSON.stringify({ ...MARKER, put }));
@@ -268,7 +268,7 @@ describe("the host probe, run on this machine", () => {
         });
     }
 
-    it("answers while a join writes kubelet.conf", function () {
+    it("succeeds while a join writes kubelet.conf", function () {
         skipWithout(this, "mount namespaces");
         const whenCaIsRead = `#!/bin/sh
 text=$(cat)

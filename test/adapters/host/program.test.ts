@@ -15,15 +15,15 @@ const SHELLS: readonly (readonly [RealPart, readonly string[]])[] = [
     ["busybox", ["sh"]],
 ];
 
-describe("the format of remote programs", () => {
-    it("brings every value back as it was", () => {
+describe("the wire format of remote scripts", () => {
+    it("round-trips every value", () => {
         const values = { A: "", B: "plain", C: NASTY, D: "'", E: "''", F: "ends with quote'" };
         const decoded = decodeProgram(encodeProgram("exists", values, "true"));
         assert.equal(decoded.name, "exists");
         assert.deepEqual(decoded.values, values);
     });
 
-    it("refuses names that a shell would not take and values that it cannot hold", () => {
+    it("rejects variable names and values that a shell cannot represent", () => {
         assert.throws(() => encodeProgram("exists", { "a b": "" }, ""), /invalid script variable name/);
         assert.throws(() => encodeProgram("exists", { A: "x\0y" }, ""), /NUL/);
     });
@@ -94,7 +94,7 @@ describe("the command lines", () => {
         assert.equal(decodeCommand("rm -rf /"), undefined);
     });
 
-    it("refuse a path that a shell could take for more", () => {
+    it("reject a path with shell metacharacters", () => {
         for (const path of ["relative", "/a b", "/a;b", "/a'b", "/$x", "/a>b"]) {
             assert.throws(() => commandFor({ kind: "send", path }, "root", "1"), /must not contain special characters/);
         }

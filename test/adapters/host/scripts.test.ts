@@ -12,7 +12,7 @@ const DIRS = {
     ...valuesToEmpty({ dataDir: "/var/lib/k0s", disposable: ["/var/lib/k0s/ours/file"] }, "here"),
 };
 
-describeHosts("the programs that clean up and look", () => {
+describeHosts("the cleanup and probe scripts", () => {
     it("remove what k0s left, and nothing behind a mount or a link", () => {
         const { exitCode, said, seen } = inNamespace(
             "clean-up",
@@ -29,7 +29,7 @@ describeHosts("the programs that clean up and look", () => {
         assert.deepEqual(seen, ["precious"]);
     });
 
-    it("remove what is in use: a volume that a process stands in is released with its data, and the rest goes", () => {
+    it("detach a volume that a process is using, keep its data, and remove the rest", () => {
         const { exitCode, said, seen } = inNamespace(
             "clean-up",
             DIRS,
@@ -102,7 +102,7 @@ describeHosts("the programs that clean up and look", () => {
         }
     });
 
-    it("refuse to clean up below a running k0s", () => {
+    it("refuse to clean up while k0s is running", () => {
         const { exitCode, stderr } = inNamespace(
             "clean-up",
             DIRS,
@@ -113,7 +113,7 @@ describeHosts("the programs that clean up and look", () => {
         assert.match(stderr, /k0s is still running/);
     });
 
-    it("find the k0s.yaml of a controller whose database is not with k0s, and read it there alone", () => {
+    it("read a controller's k0s.yaml only if its database is not in k0s's data directory", () => {
         for (const [command, file] of [
             ['"controller" "--config=/srv/k0s.yaml"', "/srv/k0s.yaml"],
             ['"controller" -c /srv/k0s.yaml --enable-worker', "/srv/k0s.yaml"],
@@ -135,7 +135,7 @@ describeHosts("the programs that clean up and look", () => {
         }
     });
 
-    it("tell of the service's variables no more than a hash, and that only where it reads them", () => {
+    it("report only a hash of the service's environment, and only if the service loads it", () => {
         const reference = "echo EnvironmentFile=-/etc/pulumi-mke/k0s.env";
         for (const [file, isRead] of [
             ["systemd/system/k0sworker.service.d/pulumi-mke.conf", true],
@@ -180,7 +180,7 @@ describeHosts("the programs that clean up and look", () => {
         }
     });
 
-    it("read of the program's files only what was written since and has the same size", () => {
+    it("hash a managed file only if it was modified and still has the same size", () => {
         const sum = (text: string): string => createHash("sha256").update(text).digest("hex");
         const files = {
             "/srv/same": `${sum("never read")} 4 1700000000`,
@@ -210,7 +210,7 @@ EOT`,
         });
     });
 
-    it("run a command as its author means it, and show no process list what it is", () => {
+    it("run a user's command verbatim, without exposing it in the process list", () => {
         const run = (command: string): string[] =>
             inNamespace("run-command", { COMMAND: command, LOCK_FILE: "/run/command.lock" }, ":", ":")
                 .said.trimEnd()
@@ -223,7 +223,7 @@ EOT`,
         assert.equal(run("if")[0], "2");
     });
 
-    it("tell how long ago k0sctl touched its lock", () => {
+    it("report the age of k0sctl's lock", () => {
         for (const [age, expected] of [
             [5, "laptop-123"],
             [40, undefined],

@@ -38,7 +38,7 @@ printf 'StartupConfigPath: /etc/k0s/k0s.yaml\\n' >/run/k0s/k0s.yaml`;
 describe("a file with secrets", () => {
     before(needNamespaces);
 
-    it("can be read by nobody else at any moment of its writing", () => {
+    it("is never readable by other users while it is written", () => {
         for (const step of WRITING) {
             const [, answer, seen] = inTurn([WATCH, step, "cat /run/seen"]);
             assert.deepEqual([answer?.exitCode, answer?.stderr, seen?.said], [0, "", ""]);
@@ -51,7 +51,7 @@ describe("a file with secrets", () => {
         assert.match(seen?.said ?? "", /\/srv\/there\/file/, "the watch sees");
     });
 
-    it("is not shown where its size cannot be told", () => {
+    it("is not printed if its size cannot be determined", () => {
         const [, answer] = inTurn([
             "printf '#!/bin/sh\\nexit 137\\n' >/run/fake/wc; chmod +x /run/fake/wc; echo secret >/run/key",
             ["read-files", { FILES: "/run/key", LIMIT: "1000" }],
@@ -61,7 +61,7 @@ describe("a file with secrets", () => {
 });
 
 describeOverSshd("a file with secrets over a real sshd", (scene) => {
-    it("is for root alone while it arrives, also in the place of one that all may read", async () => {
+    it("is readable only by root during the upload, even if it replaces a world-readable file", async () => {
         const path = join(scene.directory, "key");
         writeFileSync(path, "old", { mode: 0o644 });
         const modes: number[] = [];

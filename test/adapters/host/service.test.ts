@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 
-describeHosts("the programs for the service of k0s", () => {
-    it("end what a stopped k0s left running, but no container's shim", () => {
+describeHosts("the scripts for the k0s service", () => {
+    it("kill the processes that a stopped k0s left, except container shims", () => {
         const { exitCode, seen, stderr } = inNamespace(
             "service",
             { ACTION: "stop", SERVICE: "k0sworker" },
@@ -27,7 +27,7 @@ describeHosts("the programs for the service of k0s", () => {
         assert.deepEqual(seen, ["--no-ask-password stop k0sworker.service", "containerd-shim-runc-v2 lives"]);
     });
 
-    it("end what is left in the service's control group, in any version of cgroups, and nothing in a pod's", () => {
+    it("kill what remains in the service's cgroup, with v1 and v2, but nothing in a pod's cgroup", () => {
         const places = {
             v2: "system.slice/k0sworker.service",
             hybrid: "unified/system.slice/k0sworker.service",
@@ -52,7 +52,7 @@ describeHosts("the programs for the service of k0s", () => {
         assert.deepEqual([exitCode, seen], [0, ["pod lives"]], stderr);
     });
 
-    it("end a controller that has left etcd without waiting for its API server, which waits for that etcd", () => {
+    it("stop a controller that has left etcd without waiting for its blocked API server", () => {
         const { exitCode, seen, stderr } = inNamespace(
             "service",
             { ACTION: "end", SERVICE: "k0scontroller" },
@@ -80,7 +80,7 @@ EOT
         assert.deepEqual(seen, ["--no-ask-password stop k0scontroller.service"]);
     });
 
-    it("take stop and disable of an absent service as done, and start as an error", () => {
+    it("succeed in stopping and disabling a missing service, but fail to start it", () => {
         for (const [ACTION, expected] of [
             ["stop", 0],
             ["end", 0],
@@ -103,7 +103,7 @@ EOT
         assert.deepEqual(said.trim().split("\n"), ["starting", "ready"]);
     });
 
-    it("show what the service said since its last start, and all of it where systemd restarted it", () => {
+    it("show the journal since the last start, or all of it if systemd restarted the service", () => {
         const journal = (properties: string): string[] =>
             inNamespace(
                 "journal",

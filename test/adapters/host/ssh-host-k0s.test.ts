@@ -10,7 +10,7 @@ import { CommandError } from "../../../provider/basics/errors";
 import { describeOverSshd, fakeK0s, soon } from "./over-sshd";
 
 describeOverSshd("k0s on a host over a real sshd", (scene) => {
-    it("makes a join token through k0s, and its id", async () => {
+    it("creates a join token, and returns its ID", async () => {
         const kubeconfig = "users:\n- name: k0s\n  user:\n    token: abc123.0123456789abcdef\n";
         const token = gzipSync(kubeconfig).toString("base64");
         const k0s = fakeK0s(

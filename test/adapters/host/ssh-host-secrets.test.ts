@@ -24,7 +24,7 @@ describeOverSshd("secrets on a host over a real sshd", (scene) => {
     });
     after(() => user?.remove());
 
-    it("are on no command line and in no environment, whoever looks at its processes", async () => {
+    it("never appear in a process's command line or environment", async () => {
         const { name = "", password = "" } = user ?? {};
         const token = gzipSync("users:\n- name: k0s\n  user:\n    token: abc123.0123456789abcdef\n").toString("base64");
         const planted = new Planted({ password, content: CONTENT, token, control: CONTROL });

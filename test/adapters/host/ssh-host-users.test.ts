@@ -95,7 +95,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         }
     });
 
-    it("says what is wrong with sudo", async () => {
+    it("diagnoses sudo failures", async () => {
         const asks = user({ sudo: "password" });
         const failure = (changes: object): Promise<unknown> =>
             openHost(HOST, scene.sshd.connection({ user: asks.name, ...changes })).exists("/", soon());
@@ -109,7 +109,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         await assert.rejects(failure({ user: none.name, sudoPassword: none.password }), /cannot run a shell as root/);
     });
 
-    it("gives a wrong sudo password once, however many commands wait", async () => {
+    it("sends a wrong sudo password only once, however many commands are waiting", async () => {
         const someone = user({ sudo: "password", shell: "/bin/bash", profile: { ".bashrc": "echo >>tries\n" } });
         const host = openHost(HOST, scene.sshd.connection({ user: someone.name, sudoPassword: "not-the-word" }));
         const ask = (path: string): Promise<void> =>

@@ -53,7 +53,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         assert.equal(readFileSync(join(scene.directory, "link"), "utf8"), "new");
     });
 
-    it("answers undefined for an absent file and an error for a directory", async () => {
+    it("returns undefined for a missing file, and fails for a directory", async () => {
         assert.equal(await scene.host.readFile(join(scene.directory, "none"), soon()), undefined);
         assert.equal(await scene.host.sha256(join(scene.directory, "none"), soon()), undefined);
         assert.equal(await scene.host.exists(join(scene.directory, "none"), soon()), false);
@@ -81,7 +81,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         assert.deepEqual([readFileSync(file, "utf8"), readFileSync(`${file}.previous`, "utf8")], ["fixed", "working"]);
     });
 
-    it("takes a big executable and gives it back", async () => {
+    it("uploads and downloads a large executable", async () => {
         const content = randomBytes(20 * 1024 * 1024);
         const sha256 = createHash("sha256").update(content).digest("hex");
         const file = join(scene.directory, "bin/k0s");
@@ -108,7 +108,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         assert.deepEqual(readdirSync(scene.directory), ["k0s"]);
     });
 
-    it("says that a disk is full, leaves nothing there, and copies once there is room", async function () {
+    it("reports a full disk, leaves no partial file, and succeeds once space is free", async function () {
         skipWithout(this, "mount namespaces");
         const small = join(scene.directory, "small");
         mkdirSync(small);
@@ -125,7 +125,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         }
     });
 
-    it("puts a file into place with mode and owner, tells how far it is, and never in the place of another one", async () => {
+    it("uploads a new file with mode and owner, reports progress, and does not overwrite an existing one", async () => {
         const path = join(scene.directory, "key");
         const seen: string[] = [];
         const put = (content: string, isNew: boolean): Promise<string> =>
@@ -145,7 +145,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         assert.deepEqual([readFileSync(path, "utf8"), readdirSync(scene.directory)], ["", ["key"]]);
     });
 
-    it("does not wait for ever where an upload cannot be written", async () => {
+    it("does not hang if an upload cannot be written", async () => {
         const put = scene.host.putExecutable("/proc/none/k0s", Readable.from([Buffer.from("x")]), {}, soon());
         await assert.rejects(put, CommandError);
     });
@@ -189,13 +189,13 @@ describeOverSshd("a host over a real sshd", (scene) => {
         });
     });
 
-    it("says where names lead, and leaves out those that lead nowhere", async () => {
+    it("resolves names, and omits those that do not resolve", async () => {
         const found = await scene.host.resolve(["localhost", "no-such-name.invalid", "-x"], soon());
         assert.deepEqual([...found.keys()], ["localhost"]);
         assert.match(found.get("localhost")?.join(" ") ?? "", /127\.0\.0\.1|::1/);
     });
 
-    it("ends a program at the deadline, on the host too", async () => {
+    it("kills a script at the deadline, also on the host", async () => {
         const pidFile = join(scene.directory, "pid");
         const k0s = fakeK0s(scene.directory, `echo $$ >${pidFile}.new; mv ${pidFile}.new ${pidFile}; exec sleep 600`);
         // A machine may be too slow to start it in the time that it has.

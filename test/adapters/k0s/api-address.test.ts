@@ -20,7 +20,7 @@ describe("the API server that join tokens name", () => {
         assert.deepEqual(apiServerOf(undefined, HELPER), { host: HELPER, port: 6443 });
     });
 
-    it("is an external address with the port that it brings, for controllers as well", () => {
+    it("uses the port of the external address, also for controllers", () => {
         const through = (externalAddress: string) => api({ externalAddress, port: 7443, k0sApiPort: 9743 });
         for (const [external, host] of [
             ["10.0.0.100:8443", "10.0.0.100"],
@@ -43,12 +43,12 @@ describe("the API server that join tokens name", () => {
         }
     });
 
-    it("takes an empty address for none", () => {
+    it("ignores an empty address", () => {
         assert.equal(apiServerOf(api({ externalAddress: "", address: "" }), HELPER).host, HELPER);
         assert.equal(apiAccessOf(api({ externalAddress: "" })), "controllers");
     });
 
-    it("takes values of other kinds for none", () => {
+    it("ignores values of the wrong type", () => {
         const odd = api({ externalAddress: ["a"], address: 5, port: "7443", k0sApiPort: {} });
         assert.deepEqual(apiServerOf(odd, HELPER), { host: HELPER, port: 6443 });
         assert.deepEqual(joinServerOf(odd, HELPER), { host: HELPER, port: 9443 });
@@ -62,7 +62,7 @@ describe("the API server that join tokens name", () => {
     });
 });
 
-describe("the way of workers to the API", () => {
+describe("the workers' route to the API", () => {
     const balancing = (enabled: boolean): unknown => ({ spec: { network: { nodeLocalLoadBalancing: { enabled } } } });
 
     it("depends on no single controller with an external address or a balancer on each node", () => {

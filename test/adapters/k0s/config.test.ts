@@ -77,12 +77,12 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.deepEqual(etcd.rawArgs, ["--auto-compaction-retention=1"]);
     });
 
-    it("is stripped of the API server's own address, not of one that means all", () => {
+    it("omits the API server's host-specific address, but keeps a wildcard address", () => {
         const { extraArgs } = joined().spec.api;
         assert.deepEqual(Object.keys(extraArgs).sort(), ["audit-policy-file", "bind-address"]);
     });
 
-    it("listens on its own address where the helper listens on one, in the words of the helper", () => {
+    it("binds to the joiner's address if the helper binds to its own, in the same syntax", () => {
         const only = { spec: { api: { address: "10.0.0.1", onlyBindToAddress: true } } };
         assert.deepEqual(joined(undefined, only).spec.api, { address: "10.0.0.2", onlyBindToAddress: true });
         const api = {
@@ -97,12 +97,12 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.deepEqual(notesForJoiner({ spec: { api } }, { address: "10.0.0.2" }), []);
     });
 
-    it("lets keepalived speak from the joiner's address", () => {
+    it("uses the joiner's address as keepalived's unicast source", () => {
         const { vrrpInstances } = joined().spec.network.controlPlaneLoadBalancing.keepalived;
         assert.deepEqual(vrrpInstances, [{ unicastSourceIP: "10.0.0.2", unicastPeers: ["10.0.0.1"] }]);
     });
 
-    it("has keepalived know the joiner's own IPv6 address whatever way it is written", () => {
+    it("recognises the joiner's IPv6 address among keepalived's peers in any notation", () => {
         const spoken = { unicastSourceIP: "fd00::1", unicastPeers: ["FD00:0::2"] };
         const keepalived = { vrrpInstances: [spoken] };
         const helper = { spec: { network: { controlPlaneLoadBalancing: { keepalived } } } };
@@ -113,7 +113,7 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.deepEqual(notesForJoiner(helper, { address: "fd00::2" }), []);
     });
 
-    it("keeps the addresses of etcd's metrics that mean every host", () => {
+    it("keeps etcd's metrics URLs that are valid on every host", () => {
         const metrics = (urls: string) => {
             const etcd = { extraArgs: { "listen-metrics-urls": urls } };
             const { storage } = joined(undefined, { spec: { storage: { etcd } } }).spec;
@@ -125,7 +125,7 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.equal(metrics("http://10.0.0.1:2381"), undefined);
     });
 
-    it("leaves etcd's data where k0s looks for it: it would join again at every start", () => {
+    it("omits a custom etcd data directory, with which k0s would rejoin at every start", () => {
         const etcd = { extraArgs: { "data-dir": "/data/etcd", "wal-dir": "/data/wal" }, rawArgs: ["--data-dir", "/x"] };
         const { storage } = joined(undefined, { spec: { storage: { etcd } } }).spec;
         assert.deepEqual(storage.etcd.extraArgs, { "wal-dir": "/data/wal" });
@@ -134,13 +134,13 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.deepEqual(etcdDirectoriesIn(HELPER), []);
     });
 
-    it("is stripped of arguments in two words with their values", () => {
+    it("drops the value together with a two-word argument", () => {
         const rawArgs = ["--v", "2", "--advertise-address", "10.0.0.1", "--bind-address", "0.0.0.0", "--profiling"];
         const { api } = joined(undefined, { spec: { api: { rawArgs } } }).spec as { api: { rawArgs?: unknown } };
         assert.deepEqual(api.rawArgs, ["--v", "2", "--bind-address", "0.0.0.0", "--profiling"]);
     });
 
-    it("has notes on what was left out, by name, and on a keepalived that others do not know", () => {
+    it("comes with notes on omitted settings and on a missing keepalived peer", () => {
         const notes = notesForJoiner(HELPER, { address: "10.0.0.9" });
         assert.deepEqual(notes, [
             "host-specific settings were not copied to the node's k0s.yaml: spec.api.extraArgs.advertise-address, " +
@@ -165,7 +165,7 @@ describe("the k0s.yaml of a joining controller", () => {
         assert.equal(JSON.stringify(HELPER), UNTOUCHED);
     });
 
-    it("is complete where the helper runs without any", () => {
+    it("is complete even if the helper has no configuration", () => {
         const config = configForJoiner(undefined, { address: "10.0.0.2" }, undefined);
         assert.deepEqual(parse(config), {
             apiVersion: "k0s.k0sproject.io/v1beta1",
@@ -175,11 +175,11 @@ describe("the k0s.yaml of a joining controller", () => {
     });
 });
 
-describe("the configuration to hand on", () => {
+describe("the configuration that joiners inherit", () => {
     const inForce = (fixture("status-controller-worker.json") as { ClusterConfig: { spec: Record<string, unknown> } })
         .ClusterConfig;
 
-    it("is the written one with the addresses in force, without the defaults of the helper's version", () => {
+    it("is the helper's file with its effective addresses, but without its version's defaults", () => {
         const written = { spec: { network: { provider: "custom" } } };
         const { spec } = handOnConfig(written, inForce) as { spec: Record<string, unknown> };
         assert.deepEqual(spec["api"], { address: "10.77.0.11", port: 6443, k0sApiPort: 9443 });
@@ -187,12 +187,12 @@ describe("the configuration to hand on", () => {
         assert.ok("images" in inForce.spec && !("images" in spec));
     });
 
-    it("prefers what is written", () => {
+    it("prefers the values in the file", () => {
         const { spec } = handOnConfig({ spec: { api: { port: 7443 } } }, inForce) as { spec: { api: object } };
         assert.deepEqual(spec.api, { address: "10.77.0.11", port: 7443, k0sApiPort: 9443 });
     });
 
-    it("is the one in force where nothing readable is written", () =>
+    it("is the effective configuration if the file is unreadable", () =>
         assert.equal(handOnConfig("text", inForce), inForce));
 });
 
@@ -221,7 +221,7 @@ spec:
         assert.equal(same(args({ v: "2" })), OWN);
     });
 
-    it("gets what the program names, and keeps what the node has of its own", () => {
+    it("gains the program's settings, and keeps the node's own", () => {
         const found = after(OWN, [args({ v: "2" })], args({ v: "4" }));
         assert.deepEqual(found, {
             ...(parse(OWN) as object),
@@ -232,31 +232,31 @@ spec:
         });
     });
 
-    it("loses what the program no longer names, if it is the program's", () => {
+    it("loses a removed setting if it still has the program's value", () => {
         assert.deepEqual(ownArgs(after(OWN, [args({ v: "2", profiling: "true" })])), { profiling: "false" });
         const all = after(OWN, [{ spec: { telemetry: { enabled: false } } }]) as { spec: object };
         assert.deepEqual(Object.keys(all.spec), ["api"]);
     });
 
-    it("gets back what a joining node would have there", () => {
+    it("reverts a removed setting to the value that a joiner would inherit", () => {
         const before = args({ "audit-policy-file": "/etc/other.yaml" });
         const own = configForJoiner(HELPER, { address: "10.0.0.2" }, before);
         assert.deepEqual(after(own, [before]), joined());
     });
 
-    it("takes an interrupted change back as well", () => {
+    it("also reverts an interrupted change", () => {
         const once = configAfter(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], args({ "enable-x": "1" }));
         assert.deepEqual(after(once, [{}, args({ "enable-x": "1" })]), parse(OWN));
     });
 
-    it("tells what stays of the program's because the controller that helps has it too", () => {
+    it("reports removed settings that remain because the helper has them too", () => {
         const joiner = { helperConfig: { spec: { api: { extraArgs: { v: "2" } } } }, address: "10.0.0.2" };
         const before = [args({ v: "2", "enable-x": "1" })];
         assert.deepEqual(keptByCluster(joiner, before, undefined), ["spec.api.extraArgs.v"]);
         assert.deepEqual(keptByCluster(joiner, before, args({ v: "4" })), []);
     });
 
-    it("is read by k0s as what it is here, also where YAML 1.1 sees more than text", () => {
+    it("quotes strings that YAML 1.1 would read as another type", () => {
         const text = configAfter("spec:\n  api:\n    onlyBindToAddress: yes\n", { helperConfig: {}, address: "" }, [], {
             spec: { api: { extraArgs: { "allow-privileged": "no" } } },
         });
@@ -264,7 +264,7 @@ spec:
         assert.match(text, /allow-privileged: "no"\n/);
     });
 
-    it("begins where there was none", () => {
+    it("is created if it does not exist", () => {
         assert.deepEqual(after(undefined, [{}], args({ v: "4" })), {
             apiVersion: "k0s.k0sproject.io/v1beta1",
             kind: "ClusterConfig",

@@ -55,12 +55,12 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
         }
     });
 
-    it("are not what stands in a text", async () => {
+    it("are not matched inside string values", async () => {
         const text = `note = """\n[plugins.x.registry]\nconfig_path = "/certs"\n"""`;
         assert.equal((await registrySettings("/r.toml", text)).hasRegistries, false);
     });
 
-    it("are not known of a file that is not TOML: the line is told and nothing of it shown", async () => {
+    it("report only the line number for invalid TOML, not its content", async () => {
         const text = `[plugins.x.registry.configs."r".auth]\npassword = s3cret\n`;
         const settings = await registrySettings("/r.toml", text);
         assert.deepEqual(settings, { brokenAt: 2, hasRegistries: false, hostsDirectories: [], files: [] });
@@ -68,7 +68,7 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
 });
 
 describe("containerd's configuration", () => {
-    it("is k0s's while its first line says so", () => {
+    it("counts as managed by k0s if its first line declares that", () => {
         assert.equal(isManagedByK0s("# k0s_managed=true\nversion = 3\n"), true);
         assert.equal(isManagedByK0s("version = 3\n# k0s_managed=true\n"), false);
     });

@@ -7,8 +7,8 @@ import { describe, it } from "mocha";
 import { ENVIRONMENT_PATH, referenceAfter, referencePath } from "../../../provider/adapters/k0s/environment";
 import { environmentHash, environmentText } from "../../../provider/model/environment";
 
-describe("the file with the variables of a service", () => {
-    it("is read by a shell as the program says, whatever is in a value", () => {
+describe("a service's environment file", () => {
+    it("gives a shell the exact values, whatever they contain", () => {
         const variables = {
             HTTP_PROXY: "http://user:p4ss@10.0.0.1:3128",
             ODD: "a \"b\" 'c' \\ $HOME `id` %h # ; & é",
@@ -28,7 +28,7 @@ describe("the file with the variables of a service", () => {
         }
     });
 
-    it("does not depend on the order in the program, and is none without variables", () => {
+    it("is independent of the variables' order, and absent without variables", () => {
         const [one, other] = [
             { A: "1", B: "2" },
             { B: "2", A: "1" },
@@ -40,15 +40,15 @@ describe("the file with the variables of a service", () => {
     });
 });
 
-describe("what tells a service to read it", () => {
-    it("is a drop-in of our own for systemd, without a value in it", () => {
+describe("a service's reference to its environment file", () => {
+    it("is a dedicated systemd drop-in that contains no values", () => {
         assert.match(referencePath("systemd", "worker"), /k0sworker\.service\.d\/pulumi-mke\.conf$/);
         const dropIn = "[Service]\nEnvironmentFile=-/etc/pulumi-mke/k0s.env\n";
         assert.equal(referenceAfter("systemd", undefined, true), dropIn);
         assert.equal(referenceAfter("systemd", dropIn, false), undefined);
     });
 
-    it("is one line in OpenRC's settings, where those of others stay", () => {
+    it("is one line in OpenRC's settings, whose other lines are kept", () => {
         const theirs = 'export NO_PROXY="10.0.0.0/8"';
         for (const found of [theirs, `${theirs}\n`]) {
             const given = referenceAfter("openrc", found, true);
@@ -59,7 +59,7 @@ describe("what tells a service to read it", () => {
         assert.equal(referenceAfter("openrc", referenceAfter("openrc", undefined, true), false), undefined);
     });
 
-    it("is given once, however often it is written", () => {
+    it("is not duplicated by repeated writes", () => {
         const once = referenceAfter("openrc", "A=1\n", true);
         assert.equal(referenceAfter("openrc", once, true), once);
     });

@@ -46,7 +46,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
         );
     });
 
-    it("is asked about without a fault", () => {
+    it("can be queried without a crash", () => {
         fc.assert(
             fc.property(config, (given) => {
                 for (const { host, port } of [apiServerOf(given, "10.0.0.1"), joinServerOf(given, "10.0.0.1")]) {
@@ -64,7 +64,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
         assert.deepEqual(Object.keys(Object.prototype), [], "and changes no prototype");
     });
 
-    it("does not end this process, however deep it is or whatever it refers to", () => {
+    it("does not crash the process, whatever its depth or aliases", () => {
         const endless = ["[".repeat(1e6), "- ".repeat(1e6), "{a: ".repeat(1e5), "a: &a { b: *a }", "a: *b"];
         for (const text of endless) {
             assert.throws(() => parseK0sYaml(text), /nested too deeply|alias/);
@@ -83,7 +83,7 @@ ca_file = "/etc/r.crt"
 client = [["/etc/c.crt", "/etc/c.key"]]
 `;
 
-    it("names whole paths, or the line where it is broken", async () => {
+    it("yields absolute paths, or the line of the syntax error", async () => {
         await fc.assert(
             fc.asyncProperty(damaged(TOML), async (text) => {
                 const { brokenAt = 1, files, hostsDirectories } = await registrySettings("/etc/k0s/a.toml", text);
@@ -93,7 +93,7 @@ client = [["/etc/c.crt", "/etc/c.key"]]
         );
     });
 
-    it("is read in no time, however deep its tables are", async () => {
+    it("is parsed quickly, however deeply its tables are nested", async () => {
         const text = `a${".a".repeat(20_000)}.ca_file = "/etc/r.crt"`;
         assert.deepEqual((await registrySettings("/etc/k0s/a.toml", text)).files, ["/etc/r.crt"]);
     });
@@ -137,7 +137,7 @@ describe(`any argument of k0s (${FUZZ})`, () => {
         );
     });
 
-    it("is looked for in a damaged file without a fault", () => {
+    it("can be searched for in a damaged file without a crash", () => {
         for (const init of ["systemd", "openrc"] as const) {
             const asIs = (file: string): string => withArguments(file, init, argumentsIn(file, init) ?? []);
             fc.assert(fc.property(damaged(FILES[init]), (file) => assert.equal(typeof asIs(file), "string")));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { withoutValues } from "../../../provider/adapters/k0s/given-values";
 
-describe("k0s's words on settings that it does not accept", () => {
+describe("k0s's validation errors", () => {
     const k0sConfig = {
         spec: {
             api: { sans: ["planted one"], address: "planted-2", extraArgs: { "some-token": 'planted "3"' }, port: 5 },
@@ -27,7 +27,7 @@ describe("k0s's words on settings that it does not accept", () => {
         ["Error: unknown flag: --unknown", "Error: unknown flag: --unknown"],
         ['json: unknown field "api"', 'json: unknown field "api"'],
     ];
-    it("hold none of the program's values, and all names", () => {
+    it("have the user's values redacted, but keep the field names", () => {
         for (const [said, shown] of words) assert.equal(withoutValues(said, { installFlags, k0sConfig }), shown);
     });
 });

@@ -47,7 +47,7 @@ describe("the flags of k0s install", () => {
         assert.equal(flags("worker", { labels }).at(-1), "--labels=mykubernetes.io/x=1");
     });
 
-    it("give the kubelet name and address only where the program does", () => {
+    it("set the kubelet's name and address only if the inputs specify them", () => {
         assert.equal(
             flags("worker", { nodeName: "w1", privateAddress: ADDRESS }).at(-1),
             "--kubelet-extra-args=--hostname-override=w1 --node-ip=10.0.0.12",
@@ -71,7 +71,7 @@ describe("the flags of k0s install", () => {
         ]);
     });
 
-    it("end with what the program says, which therefore wins", () => {
+    it("end with the user's flags, which therefore take precedence", () => {
         assert.equal(flags("controller", { installFlags: ["--data-dir=/other"] }).at(-1), "--data-dir=/other");
     });
 });

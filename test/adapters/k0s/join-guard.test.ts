@@ -25,13 +25,13 @@ describe("the guard of a controller's first starts", () => {
         for (const file of files) writeFileSync(join(dataDir, "etcd/member", file), "");
     }
 
-    it("lets k0s start where etcd has nothing, and where it has all", () => {
+    it("lets k0s start if etcd's data is absent or complete", () => {
         assert.equal(start().status, 0);
         etcdHas("snap/db", "wal/0000000000000000-0000000000000000.wal");
         assert.equal(start().status, 0);
     });
 
-    it("keeps it from starting where etcd began and never joined", () => {
+    it("prevents the start after an incomplete etcd join", () => {
         etcdHas("snap/db");
         const { status, stderr } = start();
         assert.equal(status, 1);

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { filesNamedIn, isMadeByK0s, referencesIn } from "../../../provider/adapters/k0s/references";
 
 describe("the references of a k0s.yaml", () => {
-    it("say where a path is named and whether it is read or written", () => {
+    it("record the setting that names a path, and whether it is read or written", () => {
         const config = {
             spec: {
                 api: {
@@ -43,7 +43,7 @@ describe("the references of a k0s.yaml", () => {
         assert.deepEqual(paths(["--client-ca-file=/etc/ca:1.crt"]), ["/etc/ca:1.crt input"]);
     });
 
-    it("are not names in etcd or of URLs, nor what is read inside pods", () => {
+    it("exclude etcd prefixes, URL paths and files that are read inside pods", () => {
         const config = {
             spec: {
                 api: { extraArgs: { "etcd-prefix": "/lab/registry" } },
@@ -57,7 +57,7 @@ describe("the references of a k0s.yaml", () => {
         assert.deepEqual(referencesIn(config), []);
     });
 
-    it("are the templates of keepalived", () => {
+    it("include keepalived's templates", () => {
         const keepalived = { configTemplateVRRP: "/etc/k0s/vrrp.tmpl", configTemplateVS: "/etc/k0s/vs.tmpl" };
         const found = referencesIn({ spec: { network: { controlPlaneLoadBalancing: { keepalived } } } });
         assert.deepEqual(
@@ -66,7 +66,7 @@ describe("the references of a k0s.yaml", () => {
         );
     });
 
-    it("take every flag for a file that Kubernetes programs and etcd read", () => {
+    it("cover every input file flag of Kubernetes components and etcd", () => {
         const names = [
             ...["encryption-provider-config", "audit-policy-file", "admission-control-config-file", "client-ca-file"],
             ...["authentication-config", "authorization-config", "oidc-ca-file", "egress-selector-config-file"],
@@ -80,8 +80,8 @@ describe("the references of a k0s.yaml", () => {
     });
 });
 
-describe("what k0s makes itself", () => {
-    it("is its own part of pki, and what runs, but not what an administrator put beside it", () => {
+describe("the files that k0s creates", () => {
+    it("include its own PKI and runtime files, but not an administrator's additions", () => {
         const made = ["ca.crt", "ca.key", "sa.key", "sa.pub", "server.key", "etcd/ca.key", "apiserver-etcd-client.crt"];
         for (const name of made) assert.ok(isMadeByK0s(`/var/lib/k0s/pki/${name}`, "/var/lib/k0s"), name);
         assert.ok(isMadeByK0s("/run/k0s/konnectivity-server.sock", "/var/lib/k0s"));
@@ -128,7 +128,7 @@ authorizers: [{ type: Webhook, webhook: { connectionInfo: { type: KubeConfigFile
         assert.deepEqual(named(authorizer), ["/etc/w.conf"]);
     });
 
-    it("are none where certificates are embedded, or where the text is no YAML", () => {
+    it("are empty for embedded certificates and for invalid YAML", () => {
         assert.deepEqual(
             named("kind: AuthenticationConfiguration\njwt: [{ issuer: { certificateAuthority: a } }]"),
             [],

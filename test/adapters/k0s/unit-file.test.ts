@@ -38,19 +38,19 @@ for (const [init, file] of [
     ["openrc", OPENRC],
 ] as const satisfies readonly [Init, string][]) {
     describe(`the definition of a service for ${init}`, () => {
-        it("is read whole", () => assert.deepEqual(argumentsIn(file, init), ARGS));
+        it("yields all of its arguments", () => assert.deepEqual(argumentsIn(file, init), ARGS));
 
-        it("is the same where its arguments are", () =>
+        it("is unchanged if its arguments are unchanged", () =>
             assert.equal(withArguments(file, init, ARGS).trim(), file.replace(` "\n`, `"\n`).trim()));
 
-        it("differs in one line where they do not", () => {
+        it("changes in only one line if its arguments change", () => {
             const changed = withArguments(file, init, [...ARGS, "--debug=true"]);
             const lines = changed.split("\n").filter((line) => !file.split("\n").includes(line));
             assert.equal(lines.length, 1);
             assert.deepEqual(argumentsIn(changed, init), [...ARGS, "--debug=true"]);
         });
 
-        it("is not exchanged where it has several commands, or one that goes on", () => {
+        it("is not edited if it has several commands or a line continuation", () => {
             const line = file.split("\n").find((one) => one.includes("--token-file")) ?? "";
             assert.equal(argumentsIn(`${file}\n${line}\n`, init), undefined);
             assert.equal(argumentsIn("", init), undefined);
@@ -60,8 +60,8 @@ for (const [init, file] of [
     });
 }
 
-describe("an argument with characters that mean something", () => {
-    it("is what it was when the file is read again", () => {
+describe("an argument with special characters", () => {
+    it("survives a round trip through the service file", () => {
         const more = [...MORE, "--b=it's $(touch x) `y`"];
         assert.deepEqual(argumentsIn(withArguments(SYSTEMD, "systemd", more), "systemd"), more);
         assert.deepEqual(argumentsIn(withArguments(OPENRC, "openrc", more), "openrc"), more);

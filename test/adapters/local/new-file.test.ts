@@ -22,7 +22,7 @@ describe("a directory for new files", () => {
         assert.deepEqual(readdirSync(path), ["one"]);
     });
 
-    it("shows a file under its name only when it is whole", async () => {
+    it("gives a file its final name only once it is complete", async () => {
         const slow = new Readable({ read: () => undefined });
         const put = directory.put("one", slow);
         slow.push("first half");
@@ -34,7 +34,7 @@ describe("a directory for new files", () => {
         assert.deepEqual(readdirSync(path), ["one"]);
     });
 
-    it("loses what killed processes left, but not what others are writing, or have", async () => {
+    it("removes abandoned partial files, but not active or unrelated ones", async () => {
         const [dead, living] = ["0", "1"].map((digit) => join(path, `.pulumi-mke-${digit.repeat(16)}.partial`));
         const others = join(path, ".other.partial");
         const longAgo = new Date(Date.now() - 2 * 60 * 60 * 1000);

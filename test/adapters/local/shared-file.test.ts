@@ -20,12 +20,12 @@ function counted(chunks: number): { readonly file: SharedFile; readonly reads: n
     return { file, reads };
 }
 
-describe("a file of this machine", () => {
+describe("a shared local file", () => {
     let directory: string;
     before(() => (directory = mkdtempSync(join(tmpdir(), "mke-shared-"))));
     after(() => rmSync(directory, { recursive: true }));
 
-    it("is read once for all who read it together, each from the start", async () => {
+    it("is read from disk once for all concurrent readers", async () => {
         const { file, reads } = counted(3);
         const contents = await Promise.all([1, 2, 3].map(() => buffer(file.read())));
         assert.deepEqual(reads, [0, 1, 2, 3]);
@@ -33,7 +33,7 @@ describe("a file of this machine", () => {
         assert.ok(contents.every((content) => content.equals(contents[0] ?? Buffer.alloc(0))));
     });
 
-    it("is not held whole: who comes long after the others reads what they have left behind", async () => {
+    it("is only partly cached, so a late reader reads from disk again", async () => {
         const { file, reads } = counted(80);
         for await (const _ of file.read());
         reads.length = 0;
@@ -42,7 +42,7 @@ describe("a file of this machine", () => {
         assert.equal(reads[0], 0);
     });
 
-    it("comes byte for byte, with its size, and an empty one as well", async () => {
+    it("is delivered unchanged with its size, even if it is empty", async () => {
         for (const content of [randomBytes(2 * MIB), randomBytes(MIB + 3), Buffer.alloc(0)]) {
             const path = join(directory, "file");
             writeFileSync(path, content);
@@ -53,7 +53,7 @@ describe("a file of this machine", () => {
         }
     });
 
-    it("that cannot be read is an error with its path", async () => {
+    it("is named in the error if it is unreadable", async () => {
         const path = join(directory, "none");
         await assert.rejects(
             readShared(path, "copying files", () => assert.fail()),

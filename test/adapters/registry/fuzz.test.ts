@@ -31,7 +31,7 @@ function registry(documents: readonly unknown[], archive = ARCHIVE): Registry {
 describe(`what a registry says, damaged (${FUZZ})`, () => {
     const manifest = artifact({ content: ARCHIVE, mediaType: TAR, title: "bin/k0s" });
 
-    it("is a clear refusal, or a layer that can be compared", async () => {
+    it("yields a clear refusal or a verifiable layer", async () => {
         const platforms = index({ amd64: manifest, arm64: manifest });
         await fc.assert(
             fc.asyncProperty(altered(contentOf(platforms)), altered(contentOf(manifest)), async (one, other) => {
@@ -46,7 +46,7 @@ describe(`what a registry says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("is never taken for the program where the archive is another one, or is cut off", async () => {
+    it("is never accepted as the binary if the archive differs or is truncated", async () => {
         const bytes = gunzipSync(ARCHIVE);
         const layer = { digest: blob(bytes).digest, size: bytes.length, form: "tar" } as const;
         const read = async (archive: Buffer): Promise<Buffer | undefined> => {
@@ -66,7 +66,7 @@ describe(`what a registry says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("asks for a login in a way that is known, or in none", () => {
+    it("yields a supported authentication challenge or none", () => {
         const header = 'Bearer realm="https://r.example.com/token",service="r",scope="repository:mke/k0s:pull"';
         fc.assert(
             fc.property(damaged(header), (text) => {
@@ -75,7 +75,7 @@ describe(`what a registry says, damaged (${FUZZ})`, () => {
         );
     });
 
-    it("is opened by a login that is whole, or by none", () => {
+    it("yields complete credentials or none", () => {
         const config = { auths: { "https://r.example.com": { auth: "YTpi", username: "a", password: "b" } } };
         fc.assert(
             fc.property(altered(config), (changed) => {

@@ -65,12 +65,12 @@ for (const [what, start, parts] of kinds) {
                 return tag;
             };
 
-            it("gives the program that is the only layer", async () => {
+            it("returns the only layer as the binary", async () => {
                 const tag = await push("file", artifact({ content: PROGRAM }));
                 assert.ok((await fetch(tag)).equals(PROGRAM));
             });
 
-            it("gives the layer titled k0s among others", async () => {
+            it("selects the layer titled k0s among several", async () => {
                 const tag = await push(
                     "titled",
                     artifact({ content: OTHER, title: "README.md" }, { content: PROGRAM, title: "k0s" }),
@@ -78,13 +78,13 @@ for (const [what, start, parts] of kinds) {
                 assert.ok((await fetch(tag)).equals(PROGRAM));
             });
 
-            it("gives the file k0s of an archive", async () => {
+            it("extracts the file k0s from an archive", async () => {
                 const content = tarball({ "usr/share/doc/k0s.txt": OTHER, "usr/local/bin/k0s": PROGRAM, last: OTHER });
                 const tag = await push("archive", artifact({ content, mediaType: TAR }));
                 assert.ok((await fetch(tag)).equals(PROGRAM));
             });
 
-            it("gives the one for the host's architecture, by tag and by digest", async () => {
+            it("selects the host's architecture, by tag and by digest", async () => {
                 const both = index({
                     arm64: artifact({ content: OTHER }),
                     amd64: artifact({ content: PROGRAM, title: "k0s" }),
@@ -94,32 +94,32 @@ for (const [what, start, parts] of kinds) {
                 assert.ok((await fetch(both.digest)).equals(PROGRAM));
             });
 
-            it("says what it has where there is nothing for that architecture", async () => {
+            it("lists the available platforms if none matches", async () => {
                 const tag = await push("arm", index({ arm64: artifact({ content: OTHER }) }));
                 await fails(tag, RefusedError, /no manifest for linux\/amd64; available: linux\/arm64/);
             });
 
-            it("says that a tag is not there", async () => {
+            it("reports a missing tag", async () => {
                 await fails("none", ApiError, /GET \/v2\/mke\/k0s\/manifests\/none: 404 manifest unknown/);
             });
 
-            it("is not trusted without its authority, and no login is sent to it", async () => {
+            it("is not trusted without its CA, and receives no credentials", async () => {
                 await fails("file", ConnectionError, /caCertificate/, open({ ca: undefined }));
             });
 
             if (auth !== "none") {
-                it("wants a login", async () => {
+                it("requires credentials", async () => {
                     await fails("file", ApiError, /registry\.password/, open({ login: undefined }));
                 });
 
-                it("does not take a wrong one", async () => {
+                it("rejects wrong credentials", async () => {
                     const login = { ...LOGIN, password: "wrong" };
                     await fails("file", ApiError, /401/, open({ login }));
                 });
             }
 
             if (start === fakeRegistry) {
-                it("hands out blobs elsewhere, and no login goes there", async () => {
+                it("redirects to a blob store, which receives no credentials", async () => {
                     await fetch(await push("file", artifact({ content: PROGRAM })));
                     const kept = server.requests.filter((line) => line.startsWith("storage"));
                     assert.ok(kept.length > 0);
@@ -130,7 +130,7 @@ for (const [what, start, parts] of kinds) {
     }
 }
 
-describe("an artifact that is not what it should be", () => {
+describe("a corrupted artifact", () => {
     let server: TestRegistry;
     before(async () => (server = await fakeRegistry("none")));
     after(() => server.close());
@@ -163,14 +163,14 @@ describe("an artifact that is not what it should be", () => {
         });
     }
 
-    it("never ends as a whole program where the archive is another one than its digest says", async () => {
+    it("fails the stream if the archive does not match its digest", async () => {
         const good = artifact({ content: tarball({ k0s: PROGRAM }), mediaType: TAR });
         const swapped = { ...good, blobs: good.blobs.map((one) => ({ ...one, content: tarball({ k0s: OTHER }) })) };
         await server.push("swapped", swapped);
         await assert.rejects(fetch("swapped"), /should be sha256:[0-9a-f]{64}, but sha256:[0-9a-f]{64} arrived/);
     });
 
-    it("is refused where a manifest is not the one of its digest", async () => {
+    it("is refused if a manifest does not match its digest", async () => {
         const good = artifact({ content: PROGRAM });
         const wrong = blob(Buffer.from("another")).digest;
         await server.push(wrong, good);

@@ -79,7 +79,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("refuse another key than the one known from before, until that is forgotten", async () => {
+    it("reject a host key that differs from the pinned one, until the pin is dropped", async () => {
         const other = await TestSshd.start();
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection(), other.hostKeyFingerprint("ed25519"));
@@ -97,7 +97,7 @@ describe("SSH connections to a real sshd", () => {
         assert.equal(await known.hostKeyFingerprint(soon()), sshd.hostKeyFingerprint("ecdsa"));
     });
 
-    it("refuse a hostKey that is no key", async () => {
+    it("reject a malformed hostKey", async () => {
         await assert.rejects(fingerprint({ hostKey: "ssh-ed25519 nonsense" }), InputError);
         await assert.rejects(fingerprint({ hostKey: "SHA256:short" }), InputError);
     });
@@ -112,7 +112,7 @@ describe("SSH connections to a real sshd", () => {
         });
     });
 
-    it("use a key of the environment, or of its agent, where the one given is refused", async () => {
+    it("fall back to the environment's key or agent if the given key is rejected", async () => {
         const old = newSshKey();
         const agent = await TestAgent.start(newSshKey(), sshd.key());
         try {
@@ -134,7 +134,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("tell a refused login also where the server hangs up before all keys of an agent were tried", async () => {
+    it("report a rejected login even if the server disconnects before all agent keys were tried", async () => {
         const agent = await TestAgent.start(...Array.from({ length: 7 }, newSshKey));
         try {
             const refused = fingerprint({ privateKey: newSshKey(), agentSocketPath: agent.socket });
@@ -172,7 +172,7 @@ describe("SSH connections to a real sshd", () => {
         });
     });
 
-    it("say that nobody answers within perDialTimeout", async () => {
+    it("report a host that does not respond within perDialTimeout", async () => {
         const { createServer } = await import("node:net");
         const silent = createServer(() => undefined).listen(0, HOST);
         await new Promise((resolve) => silent.once("listening", resolve));
@@ -187,7 +187,7 @@ describe("SSH connections to a real sshd", () => {
         silent.close();
     });
 
-    it("are tried until the host answers, where the limit allows", async () => {
+    it("are retried until the host responds, within the limit", async () => {
         const port = await freePort();
         const own = new SshPool();
         // With a password, the rejected login is not retried.
@@ -231,7 +231,7 @@ describe("SSH connections to a real sshd", () => {
         link.close();
     });
 
-    it("are shared by who knows a key and who takes any, unless another machine answers", async () => {
+    it("are shared between callers with and without a pinned key, unless the machine differs", async () => {
         const [right, wrong] = [sshd.hostKeyFingerprint("ed25519"), `SHA256:${"A".repeat(43)}`];
         for (const order of [
             [undefined, right],
@@ -249,7 +249,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("stay for who keeps them, and end soon after that", async () => {
+    it("stay open while a caller keeps them, and close soon afterwards", async () => {
         const clock = install({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection());
@@ -268,7 +268,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("stay with the machine that answered first, also after they ended", async () => {
+    it("stay pinned to the first machine across reconnects", async () => {
         const other = await TestSshd.start();
         const link = await CuttableLink.to(sshd.port);
         try {
@@ -294,7 +294,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("stay on the address of a name that they reached first", async () => {
+    it("stay pinned to the first address that a name resolved to", async () => {
         const real = dns.lookup;
         let address = HOST;
         const several = (_name: string, _options: object, done: (error: null, found: object[]) => void): void =>
@@ -318,7 +318,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("reject what waits for them when they break, and are made again", async () => {
+    it("fail pending calls when they break, and reconnect", async () => {
         const link = await CuttableLink.to(sshd.port);
         const endpoint = pool.endpoint(HOST, sshd.connection({ port: link.port }));
         const aborted = new Promise<Error>((resolve) => {
@@ -363,7 +363,7 @@ describe("SSH connections to a real sshd", () => {
         }
     });
 
-    it("run one command at a time where the server allows one session, and tell where it allows none @long", async () => {
+    it("run commands in sequence if the server allows one session, and report a server that allows none @long", async () => {
         const single = await TestSshd.start({ config: ["MaxSessions 1"] });
         const none = await TestSshd.start({ config: ["MaxSessions 0"] });
         try {

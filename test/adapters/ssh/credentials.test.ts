@@ -31,7 +31,7 @@ const CASES: readonly (readonly [Partial<Login>, NodeJS.ProcessEnv, readonly str
     [{ privateKey: KEY }, { [KEY_VARIABLE]: "", SSH_AUTH_SOCK: "" }, ["private key"]],
 ];
 
-describe("ways to log in", () => {
+describe("SSH credentials", () => {
     for (const [given, environment, ways] of CASES) {
         const names = [...Object.keys(given), ...Object.keys(environment)].join(", ");
         it(`are tried in this order for ${names}: ${ways.join(", ")}`, () => {
@@ -39,11 +39,11 @@ describe("ways to log in", () => {
         });
     }
 
-    it("are an error where there are none, which names all of them", () => {
+    it("cause an error that lists all options if none are given", () => {
         assert.throws(() => credentialsFor(LOGIN, HOST, {}), /privateKey.*SSH_AUTH_SOCK or PULUMI_MKE_PRIVATE_KEY/s);
     });
 
-    it("are an error where the variable holds no key, which does not repeat it", () => {
+    it("cause an error that does not quote the variable if it holds an invalid key", () => {
         const environment = { [KEY_VARIABLE]: "/home/me/.ssh/id_ed25519", [PASSPHRASE_VARIABLE]: "open sesame" };
         assert.throws(
             () => credentialsFor({ ...LOGIN, privateKey: KEY }, HOST, environment),

@@ -14,7 +14,7 @@ import { soon } from "../host/over-sshd";
 
 const HOST = "127.0.0.1";
 
-describe("a server that makes it hard", () => {
+describe("a misbehaving SSH server", () => {
     let sshd: TestSshd;
     const pool = new SshPool();
     const ends: (() => unknown)[] = [];
@@ -74,7 +74,7 @@ describe("a server that makes it hard", () => {
         assert.equal((await exit).code, 0);
     }
 
-    it("because it speaks no SSH is told with its words", async () => {
+    it("is reported with its banner if it does not speak SSH", async () => {
         const port = await listening(createHttpServer());
         const dialled = pool.endpoint(HOST, sshd.connection({ port, dialErrorLimit: 0 })).hostKeyFingerprint(soon());
         assert.equal(
@@ -84,7 +84,7 @@ describe("a server that makes it hard", () => {
         );
     });
 
-    it("because it says who it is, and then nothing, is told with the limit to raise", async () => {
+    it("is reported with the timeout to raise if it stalls after its banner", async () => {
         const port = await listening(createServer((socket) => void socket.write("SSH-2.0-Slow\r\n")));
         const login = sshd.connection({ port, dialErrorLimit: 0 });
         // A busy machine may need all of a second until it hears anything.
@@ -94,7 +94,7 @@ describe("a server that makes it hard", () => {
         }
     });
 
-    it("because it stops responding leaves no socket that keeps the process alive", async () => {
+    it("leaves no socket that keeps the process alive if it stops responding", async () => {
         const sockets: Socket[] = [];
         const record = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket);
         const frozen = await link();
@@ -107,7 +107,7 @@ describe("a server that makes it hard", () => {
         assert.equal(ours?.destroyed, true);
     });
 
-    it("because others hold its places for logins is dialled until one is free", async () => {
+    it("is retried while other clients occupy its login slots", async () => {
         const full = await started("MaxStartups 1");
         const stranger = connect(full.port, HOST).on("error", () => undefined);
         await once(stranger, "data");
@@ -120,7 +120,7 @@ describe("a server that makes it hard", () => {
         assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*MaxStartups/);
     });
 
-    it("because it vanishes in mid-command, or its answers on the way, is noticed by itself", async () => {
+    it("is detected if it vanishes or its responses are dropped during a command", async () => {
         const way = await link();
         const clock = install({ toFake: ["setInterval", "clearInterval"] });
         try {
@@ -135,7 +135,7 @@ describe("a server that makes it hard", () => {
         }
     });
 
-    it("because its bastion dies in mid-command is told, and reached again once there is one", async () => {
+    it("is reported if its bastion dies during a command, and is reached again afterwards", async () => {
         const way = await link();
         const proxy = { ...sshd.connection({ port: way.port }), host: HOST };
         const endpoint = pool.endpoint(HOST, sshd.connection({ proxy }));
@@ -148,13 +148,13 @@ describe("a server that makes it hard", () => {
         await works(endpoint);
     });
 
-    it("because it has an IPv6 address alone is reached, also with its zone", async function () {
+    it("is reached by an IPv6 address, also with a zone", async function () {
         skipWithout(this, "IPv6");
         const server = await started("ListenAddress ::1");
         for (const host of ["::1", "::1%lo"]) await works(pool.endpoint(host, server.connection()));
     });
 
-    it("because it turns away who failed to log in is told, and reached when it does so no longer", async function () {
+    it("is reported while it penalises failed logins, and is reached afterwards", async function () {
         skipWithout(this, "PerSourcePenalties");
         const config = ["PerSourcePenalties authfail:2s min:1s"];
         const strict = await TestSshd.start({ config, program: NEWEST_SSHD });
@@ -174,7 +174,7 @@ describe("a server that makes it hard", () => {
         assert.match(heard[0] ?? "", /is temporarily rejecting connections: "[^"]+"\n.*PerSourcePenalties/);
     });
 
-    it("because it counts connections without a login gets them once, where only its key's fingerprint is given", async () => {
+    it("is searched only once for the key type of a fingerprint, because it counts unauthenticated connections", async () => {
         const way = await link();
         const login = sshd.connection({ port: way.port, hostKey: sshd.hostKeyFingerprint("ecdsa") });
         const dial = async (): Promise<number> => {
@@ -216,7 +216,7 @@ describe("a server that makes it hard", () => {
             /no matching cipher: the host offers aes128-cbc, 3des-cbc; pulumi-mke supports aes128-gcm/,
         ],
     ];
-    it("because it knows few algorithms is reached, or told with what both sides have @long", async () => {
+    it("is reached with few algorithms, or reported with both sides' offers @long", async () => {
         for (const [what, config, says] of POLICIES) {
             const server = await started(...config);
             const endpoint = pool.endpoint(HOST, server.connection());

@@ -77,7 +77,7 @@ describe("a key that a real sshd knows", () => {
         }
     }
 
-    it("lets us in, of each type, from its text and from an agent", async () => {
+    it("authenticates with each key type, directly and through an agent", async () => {
         for (const type of Object.keys(TYPES) as KeyType[]) {
             const privateKey = make(type, type);
             know(type);
@@ -86,7 +86,7 @@ describe("a key that a real sshd knows", () => {
         }
     });
 
-    it("lets us in, of each type in each format @long", async () => {
+    it("authenticates with each key type in each format @long", async () => {
         for (const [format, name] of Object.entries(FORMATS)) {
             for (const type of Object.keys(TYPES) as KeyType[]) {
                 const privateKey = make(`${type}-${name}`, type, name);
@@ -96,7 +96,7 @@ describe("a key that a real sshd knows", () => {
         }
     });
 
-    it("lets us in as PuTTY's of version 2, which is RSA alone, also encrypted", async function () {
+    it("authenticates as a PuTTY version 2 RSA key, also encrypted", async function () {
         skipWithout(this, "puttygen");
         make("putty", "rsa", FORMATS.PEM);
         know("putty");
@@ -118,7 +118,7 @@ describe("a key that a real sshd knows", () => {
         }
     });
 
-    it("is found in an agent beside a certificate and a FIDO key, which are named where they are all there is", async () => {
+    it("is found in an agent next to a certificate and a FIDO key, which are reported as unsupported if they are alone", async () => {
         make("certified");
         execFileSync("ssh-keygen", ["-q", "-s", file("ca"), "-I", "me", "-n", "root", file("certified.pub")]);
         const plain = make("plain");

@@ -11,7 +11,7 @@ import { newSshKey } from "../../world/support/ssh-key";
 
 const HOST = "127.0.0.1";
 
-describe("a host that no SSH connection can be made to", () => {
+describe("the error for a host that is unreachable by SSH", () => {
     const pool = new SshPool();
     let close = (): unknown => undefined;
 
@@ -66,7 +66,7 @@ describe("a host that no SSH connection can be made to", () => {
         });
     }
 
-    it("in time is told with its limit's name, what was found last, and what to do", async () => {
+    it("names the timeout, the last observation and the next step", async () => {
         const silent: Socket[] = [];
         const port = await listening(createServer((socket) => silent.push(socket)));
         const endpoint = pool.endpoint(HOST, login(port, -1));
@@ -83,7 +83,7 @@ describe("a host that no SSH connection can be made to", () => {
         silent.forEach((socket) => socket.destroy());
     });
 
-    it("is told with the last failure of the attempts", async () => {
+    it("includes the last attempt's failure", async () => {
         const port = await freePort();
         const endpoint = pool.endpoint(HOST, login(port, 3));
         let second: Promise<unknown> | undefined;
@@ -101,7 +101,7 @@ describe("a host that no SSH connection can be made to", () => {
         );
     });
 
-    it("after the attempts that the program allows is told with the input's name", async () => {
+    it("names the input that limits the attempts", async () => {
         const port = await freePort();
         const error = await failureOf(
             pool.endpoint(HOST, login(port, 1)).hostKeyFingerprint(Deadline.afterSeconds(60)),

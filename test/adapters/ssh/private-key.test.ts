@@ -57,7 +57,7 @@ describe("a private key in PKCS#8", () => {
 });
 
 describe("a private key", () => {
-    it("is opened once for all hosts: an encrypted one takes ssh2 a third of a second", () => {
+    it("is parsed once for all hosts, because decryption is slow", () => {
         const { private: privateKey } = utils.generateKeyPairSync("ed25519", {
             ...{ passphrase: "p", cipher: "aes256-cbc", rounds: 1 },
         });
@@ -139,7 +139,7 @@ describe("a private key that cannot be used", () => {
         });
     }
 
-    it("is one with its passphrase put right", () => {
+    it("becomes usable with the correct passphrase", () => {
         const privateKey = pkcs8(PAIRS.rsa.privateKey, "right");
         const said = ["wrong", "right", "wrong"].map((phrase) => reasonFor({ privateKey, privateKeyPassword: phrase }));
         assert.deepEqual(
@@ -148,7 +148,7 @@ describe("a private key that cannot be used", () => {
         );
     });
 
-    it("is told once, however many controllers have a copy of it", () => {
+    it("is reported once, however many controllers use it", () => {
         const controllers = [{ host: "10.0.0.1" }, { host: "10.0.0.2" }];
         const news = { ...PROGRAM, connection: { privateKey: damaged }, cluster: { controllers } };
         const found = check("controller", news).failures;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Questions } from "../../../provider/adapters/ssh/questions";
 
-describe("questions of a server", () => {
+describe("keyboard-interactive prompts", () => {
     const hidden = (prompt: string): { prompt: string; echo: boolean } => ({ prompt, echo: false });
 
-    it("get the password for the first hidden one, also where it comes again, and nothing for others", () => {
+    it("get the password only for the first hidden prompt and its repetitions", () => {
         const questions = new Questions("open sesame");
         assert.deepEqual(questions.answersTo([{ prompt: "Login: ", echo: true }, hidden("Password: ")]), [
             "",
@@ -16,7 +16,7 @@ describe("questions of a server", () => {
         assert.equal(questions.open, "New password:");
     });
 
-    it("get nothing where there is no password", () => {
+    it("get empty responses if there is no password", () => {
         assert.deepEqual(new Questions(undefined).answersTo([hidden("Password: ")]), [""]);
     });
 });
