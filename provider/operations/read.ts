@@ -1,4 +1,6 @@
+import { machineOf } from "../adapters/host/machine";
 import { messageOf } from "../basics/errors";
+import { optional } from "../basics/optional";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { isGone } from "../decide/state/gone";
@@ -8,7 +10,9 @@ import { decideDrift, refreshed, refreshWarnings, withDrift } from "../decide/ta
 import { recordsLeft } from "../lock/peek";
 import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
+import { missingFilesWarning } from "../stages/files/files-in-use";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
+import { commandDeadline } from "../stages/timing";
 import { withDeferrals } from "../state/deferred-update";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
 import { externalWarnings } from "./reconcile/api-servers";
@@ -50,8 +54,13 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     for (const warning of [...refreshWarnings(facts, plan), ...(await leftBehind(session, outs, cluster))])
         session.log.warn(warning);
     for (const warning of await externalWarnings(session, facts)) session.log.warn(warning);
-    if (host !== undefined)
-        await warnOfMissingDefaults({ ...session, hostFacts: host, clusterFacts: cluster, nodeName });
+    if (host !== undefined) {
+        const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
+        await warnOfMissingDefaults(node);
+        const target = session.target.onMachine(machineOf(host));
+        const missing = await optional(missingFilesWarning({ ...node, target }, commandDeadline()));
+        if (missing !== undefined) session.log.warn(missing);
+    }
     return refreshed(outs, facts, plan);
 }
 

@@ -7,12 +7,13 @@ import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { etcdStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
-import { checkFiles } from "../stages/files/program-files";
+import { requireFiles, requireUnused } from "../stages/files/files-in-use";
+import { checkFiles, obsoleteFiles } from "../stages/files/program-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
 import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
 import { compareSettings } from "../stages/service/foresee-reinstall";
-import { type ReinstallPlan, requireFiles, tryReinstall } from "../stages/service/plan-reinstall";
+import { type ReinstallPlan, tryReinstall } from "../stages/service/plan-reinstall";
 import { planRedirect } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { binaryOf, previousPath, stagedPath, stageUpgrade } from "../stages/upgrade/binary";
@@ -81,13 +82,20 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "files that k0s.yaml refers to",
         needs: "host",
-        reads: ["files"],
+        reads: ["files", "k0sConfig", "environment", "taints"],
         isExternal: true,
-        // The maintenance commands may create them, so they are then checked after the commands.
-        steps: (operation, { changes, maintenance, reinstall: { value: { config } = {} } }) => {
+        steps: (operation, { changes, maintenance, sequence, reinstall: { value: plan } }) => {
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
-            if (config === undefined || (maintenance?.from === "commands" && commands.length > 0)) return false;
-            return () => requireFiles(operation, config, commandDeadline(), changes.files ? Object.keys(files) : []);
+            const deleted = changes.files ? obsoleteFiles(operation, changes.previous.files) : [];
+            const isRead = plan?.config !== undefined || disrupts(sequence, "restart");
+            // The maintenance commands may create them, so they are then checked after the commands.
+            const mayAppear = maintenance?.from === "commands" && commands.length > 0;
+            return [
+                () => requireUnused(operation, plan, deleted, commandDeadline()),
+                isRead &&
+                    !mayAppear &&
+                    (() => requireFiles(operation, plan?.config, commandDeadline(), changes.files ? files : {})),
+            ];
         },
     },
     {

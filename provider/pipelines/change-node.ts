@@ -7,6 +7,7 @@ import { isBundle } from "../model/image-bundles";
 import { isContainerdDropIn } from "../model/upgrade";
 import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
 import { waitForContainerd } from "../stages/files/containerd-restart";
+import { requireFiles } from "../stages/files/files-in-use";
 import { dropFiles, obsoleteFiles, putFiles } from "../stages/files/program-files";
 import { noteCommandsDone } from "../stages/maintenance/progress";
 import { liftOwnCordon } from "../stages/node/drain-node";
@@ -64,7 +65,12 @@ const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
     version: (_, context) => step(changeVersion, context),
     commands: (operation, context) => [
         patchHost,
-        needsNoRepair(context.repair) && around(returnToServiceIfRefused, compareAgain(context)),
+        needsNoRepair(context.repair) &&
+            around(returnToServiceIfRefused, [
+                compareAgain(context),
+                hasChange(context.sequence, "service", "reboot") &&
+                    (() => requireFiles(operation, context.reinstall.value?.config, commandDeadline())),
+            ]),
         () => noteCommandsDone(operation, commandDeadline()),
     ],
     service: (_, context) => {

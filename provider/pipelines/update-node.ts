@@ -4,6 +4,7 @@
  *     check → record the baseline → hooks → drain → change → prove → uncordon → verify → clear the record
  */
 import { MkeError } from "../basics/errors";
+import { optional } from "../basics/optional";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
 import { disrupts, holdsOf, withoutRepairs } from "../decide/plans/sequence";
@@ -16,6 +17,7 @@ import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-v
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { waitForRotation } from "../stages/checks/rotation";
 import { takeBaseline } from "../stages/health/baseline";
+import { hasUpgradeHooks } from "../stages/health/node-pods";
 import { hasHook, runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
@@ -118,14 +120,31 @@ const resumeService = pipeline(({ clusterFacts, hostFacts, nodeName }: HostOpera
 const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
     const maintenance = holds.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
+    const { changes, repair } = context;
+    const prove = (followsHook: boolean): Steps<HostOperation> => {
+        const proof = step(waitForPendingChecks, { followsHook, mayDeselect: changes.labels || changes.taints });
+        return context.drain || repair.uncordon ? around(cordonIfBroken, proof) : proof;
+    };
     return [
-        waitForPendingChecks,
+        // `afterUpgrade` may resume what `beforeUpgrade` has paused.
+        !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
         waitForRotation,
-        endsUpgrade && [runAfterUpgrade, completeUpgrade],
+        endsUpgrade && [hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)], completeUpgrade],
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseTurn, holds),
     ];
 });
+
+/** A drained node that fails its proof takes no further pods. */
+async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>): Promise<void> {
+    try {
+        await run();
+    } catch (error) {
+        if (error instanceof MkeError && error.topic === "system-pods")
+            await optional(operation.held.prove().then(() => cordonNode(operation)));
+        throw error;
+    }
+}
 
 /** An interrupted upgrade may have left the node down or drained. A hook that waits for healthy storage could then never pass. */
 function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {

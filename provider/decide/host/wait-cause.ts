@@ -121,7 +121,7 @@ function adviceFor({ pod, reason, message }: PodFault, { nodeName, dataDir }: Su
     if (reason.includes("Image") || /\bpull\b.*\bimage\b/.test(message))
         return `${role}The host cannot pull the image: check its name, and the host's access to the registry (DNS, proxy, credentials), or ${bundle}.`;
     if (reason === "CrashLoopBackOff")
-        return `${role}The container's output is on the host, in /var/log/pods/kube-system_${pod}_*.`;
+        return `${role}The container's output is on the host, in /var/log/pods/${pod.includes("/") ? pod.replace("/", "_") : `kube-system_${pod}`}_*.`;
     if (message.includes("failed to setup network"))
         return "The CNI plugin cannot set up the pod's network: check the CNI's pod on this Node, and /etc/cni/net.d on the host.";
     return `${role}Check the errors of the kubelet and containerd in the log of k0s on the host.`;

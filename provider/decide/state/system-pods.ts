@@ -1,6 +1,6 @@
 /** Which pods of DaemonSets and of k0s belong on a Node, and which of them are not Ready. */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { type CheckOutcome, type NodeHealth, passedIf, POD_CHECK } from "../../model/health";
+import { CHECK, type CheckOutcome, type NodeHealth, passedIf, POD_CHECK } from "../../model/health";
 import { meetsAll } from "../../model/selector";
 import {
     BALANCER,
@@ -14,7 +14,7 @@ import {
 } from "../../model/system-pods";
 import { EVICT_TAINT_ANNOTATION } from "../host/names";
 import { identityOf } from "../host/taints";
-import { isConditionTaint } from "./health";
+import { failingIn, isConditionTaint } from "./health";
 
 /**
  * A container without a readiness probe is Ready between two crashes. It must outlast its crashed run twice over and by the `margin`, or
@@ -127,4 +127,38 @@ export function describeFailing(pods: readonly SystemPod[], now: number): string
 
 export function describeFault({ pod, reason, message }: PodFault): string {
     return `pod ${pod}: ${reason}${message === "" ? "" : `: ${message}`}`;
+}
+
+/** False if the baseline excuses what every node needs. Such a node's proof does not show that a change is safe for others. */
+export function isSoundBaseline(baseline: NodeHealth = {}): boolean {
+    const essential = [CHECK.admission, CHECK.address, ...minimumChecks([])];
+    return CHECK.ready in baseline && essential.every((check) => baseline[check]?.status !== "failing");
+}
+
+/** The DaemonSets that ran on the Node before and no longer select it. A new one in the same namespace, such as a driver for the new kernel, succeeds them. */
+export function deselected(baseline: NodeHealth, facts: SystemFacts): NodeHealth {
+    const health = podHealth(facts);
+    const names = facts.daemonSets.map(({ name }) => name);
+    const namespaceOf = (name: string): string => name.slice(0, name.indexOf("/") + 1);
+    const succeeded = names
+        .filter((name) => !(POD_CHECK + name in baseline) && health[POD_CHECK + name]?.status === "ok")
+        .map(namespaceOf);
+    return Object.fromEntries(
+        names
+            .filter((name) => baseline[POD_CHECK + name]?.status === "ok" && !(POD_CHECK + name in health))
+            .filter((name) => !succeeded.includes(namespaceOf(name)))
+            .map((name) => {
+                const what = `DaemonSet ${name} no longer matches the labels or taints of Node ${facts.node.name}`;
+                return [POD_CHECK + name, { status: "pending", what }];
+            }),
+    );
+}
+
+/** Postpones the failing pod checks, except those of k0s's own pods. */
+export function withAddOnsPending(health: NodeHealth, daemonSets: readonly DaemonSet[]): NodeHealth {
+    const minimum = minimumChecks(daemonSets);
+    const postponed = Object.entries(failingIn(health))
+        .filter(([check]) => check.startsWith(POD_CHECK) && !minimum.includes(check))
+        .map(([check, outcome]) => [check, { ...outcome, status: "pending" }] as const);
+    return { ...health, ...Object.fromEntries(postponed) };
 }

@@ -6,6 +6,7 @@ import { describeStop } from "../../decide/plans/turn-blockers";
 import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { adviceAmong, WOBBLE_MS } from "../../decide/state/cluster-health";
 import { mostAway } from "../../decide/state/pool";
+import { isSoundBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import type { HostFacts } from "../../model/host";
@@ -13,6 +14,7 @@ import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
 import type { FoundOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
 import type { TurnQueue } from "../../run/rollout";
+import { isAccepted } from "../../stages/node/node-host";
 import type { HostOperation } from "../../stages/operation";
 import { withAddedDrift } from "../../state/outputs";
 import { finishOperation } from "../found";
@@ -92,7 +94,8 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
             run.failures.add(facts.inputs, clusterId, { stops: "turns", name: nodeName });
         throw error;
     }
-    if (progress.isProven === true && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
+    const isEvidence = progress.isProven === true && !isAccepted(operation) && isSoundBaseline(progress.baseline);
+    if (isEvidence && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
     // Another round would find the upgrade or the maintenance done, and defer the node.
     progress.isResumable = !hasScheduledWork(plan);
     const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };

@@ -1,6 +1,9 @@
+import { text } from "node:stream/consumers";
 import type { Host } from "../../adapters/host";
 import { type FileReference, filesNamedIn, isMadeByK0s, referencesIn } from "../../adapters/k0s/references";
+import { readShared } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
+import type { NodeInputs } from "../../model/inputs";
 
 /** Paths of `fileReferences`, sorted. */
 export async function referredFiles(
@@ -16,15 +19,21 @@ export async function referredFiles(
 /**
  * Files that a controller's configuration refers to and those that these name in turn, each once; what the components write and
  * what k0s makes itself left out. `config`: its k0s.yaml, parsed. A path whose use its name does not tell counts where there
- * is a file.
+ * is a file. `pending`: files that count as already written.
  */
 export async function fileReferences(
     host: Host,
     config: unknown,
     dataDir: string,
     deadline: Deadline,
+    pending: NodeInputs["files"] = {},
 ): Promise<FileReference[]> {
     const referred = new Map<string, FileReference>();
+    const contentOf = async (path: string): Promise<string> => {
+        const { content, source } = pending[path] ?? {};
+        if (source !== undefined) return readShared(source, "reading `files`", (file) => text(file.content));
+        return content ?? (await host.readFile(path, deadline))?.toString("utf8") ?? "";
+    };
     const looked = new Set<string>();
     let next = referencesIn(config).filter(({ use }) => use !== "output");
     while (next.length > 0) {
@@ -32,16 +41,12 @@ export async function fileReferences(
         fresh.forEach(({ path }) => looked.add(path));
         const paths = fresh.map(({ path }) => path);
         const found = paths.length === 0 ? [] : await host.material.describe(paths, deadline);
-        const files = found.filter(({ kind }) => kind === "file").map(({ path }) => path);
+        const files = found.filter(({ kind, path }) => kind === "file" || path in pending).map(({ path }) => path);
         for (const reference of fresh) {
             const { path, use } = reference;
             if (!referred.has(path) && (use === "input" || files.includes(path))) referred.set(path, reference);
         }
-        const inner = await Promise.all(
-            files.map(async (path) =>
-                filesNamedIn(path, (await host.readFile(path, deadline))?.toString("utf8") ?? ""),
-            ),
-        );
+        const inner = await Promise.all(files.map(async (path) => filesNamedIn(path, await contentOf(path))));
         next = inner.flat();
     }
     return [...referred.values()];

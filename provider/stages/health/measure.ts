@@ -1,7 +1,7 @@
 /** Measures a node's health without requiring anything of it. */
 import { type Look, waitFor } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
-import { nodeConditions } from "../../decide/state/health";
+import { failingIn, nodeConditions } from "../../decide/state/health";
 import { podHealth, type SystemFacts } from "../../decide/state/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { CHECK, type NodeHealth, PASSED } from "../../model/health";
@@ -38,7 +38,13 @@ export function measureNetwork(
             const health = await probe.poll();
             const { status, what = "" } = health[CHECK.address] ?? PASSED;
             if (status === "failing" && !patience.expired) return { seen: what };
-            return { done: { ...health, ...(await checkTraffic(observed, probe.address)) } };
+            const { address } = probe;
+            const traffic = await checkTraffic(observed, address);
+            // Another operation's probe of this Node deletes this pod along with its own.
+            if (address !== undefined && Object.keys(failingIn(traffic)).length > 0) await probe.poll();
+            return probe.address === address
+                ? { done: { ...health, ...traffic } }
+                : { seen: "the probe pod was deleted" };
         };
         return waitFor({ stage, host: node.name, deadline, look });
     });

@@ -5,7 +5,7 @@ import { Deadline } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import { assignedCidrs } from "../../decide/host/pod-network";
 import { withPort } from "../../model/addresses";
-import type { NodeObject } from "../../model/cluster";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { CHECK, type CheckOutcome, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
 import { nodeNamed } from "../../model/named";
 import { gatewayOf } from "../../model/pod-network";
@@ -18,11 +18,13 @@ import type { Operation } from "../operation";
 const PORT = 9;
 /** Outbound traffic is tested towards this many Nodes, because a BGP mesh brings each peer's route up separately. */
 const MAX_PEERS = 20;
-const MAX_WITNESSES = 3;
+export const MAX_WITNESSES = 3;
 
 /** A node whose health is measured. Without `target`, the checks that start on its host are left out. */
 export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
     readonly target?: HostView | undefined;
+    /** The Nodes to choose peers from. Without them, every call lists all Nodes. */
+    readonly clusterFacts?: Pick<ClusterFacts, "nodes">;
 }
 
 /** `pod`: the probe pod's address, if it has one. With a `baseline`, only the destinations that it reached are tried. */
@@ -32,9 +34,9 @@ export async function checkTraffic(
     baseline?: NodeHealth,
 ): Promise<NodeHealth> {
     const { cluster, nodeName, target } = observed;
-    const nodes = await cluster.kube.nodes();
-    const peers = nodes.filter((node) => node.name !== nodeName && node.ready && unfinishedWork(node).length === 0);
-    const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = nodeNamed(nodes, nodeName) ?? {};
+    const nodes = observed.clusterFacts?.nodes ?? (await cluster.kube.nodes());
+    const peers = nodes.filter((node) => node.name !== nodeName && isInService(node));
+    const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
     const outbound = target === undefined ? [] : await destinations(observed, peers, baseline);
     const checks: Record<string, Promise<CheckOutcome | undefined>> = {
         ...(address !== undefined && {
@@ -45,7 +47,11 @@ export async function checkTraffic(
     if (target !== undefined) {
         if (pod !== undefined) checks[CHECK.local] = dial(target, pod, "a pod on its own Node");
         for (const to of outbound)
-            checks[to.check] = dial(target, to.address, `the pod network of Node ${to.nodeName}`);
+            checks[to.check] = unlessPeerIsAway(
+                observed,
+                to.nodeName,
+                dial(target, to.address, `the pod network of Node ${to.nodeName}`),
+            );
     }
     const outcomes = await Promise.all(
         Object.entries(checks).map(async ([check, running]) => [check, await running] as const),
@@ -53,18 +59,39 @@ export async function checkTraffic(
     return Object.fromEntries(outcomes.flatMap(([check, outcome]) => (outcome ? [[check, outcome] as const] : [])));
 }
 
+export function isInService(node: NodeObject | undefined): boolean {
+    return node?.ready === true && unfinishedWork(node).length === 0;
+}
+
+/** The Node's host, if this run can log in to it. */
+export function witnessFor({ cluster, hostOf }: Observed, node: NodeObject): HostView | undefined {
+    return node.name === cluster.helperFacts.nodeName ? cluster.helper : hostOf?.(node);
+}
+
+/** The peer may have gone down, or begun its own turn, since the Nodes were listed. */
+async function unlessPeerIsAway(
+    { cluster }: Observed,
+    peer: string,
+    check: Promise<CheckOutcome>,
+): Promise<CheckOutcome | undefined> {
+    const outcome = await check;
+    return outcome.status === "ok" || isInService(await cluster.kube.node(peer)) ? outcome : undefined;
+}
+
 /** One witness that reaches the pod suffices: a witness that fails may itself be the broken node. */
 async function checkInbound(
-    { cluster, nodeName, hostOf }: Observed,
+    observed: Observed,
     peers: readonly NodeObject[],
     pod: string,
 ): Promise<CheckOutcome | undefined> {
+    const { cluster, nodeName } = observed;
     const helper = nodeNamed(peers, cluster.helperFacts.nodeName);
     const outcomes: CheckOutcome[] = [];
     for (const peer of new Set([helper ?? [], peers].flat())) {
-        const witness = peer === helper ? cluster.helper : hostOf?.(peer);
+        const witness = witnessFor(observed, peer);
         if (witness === undefined) continue;
-        const outcome = await dial(witness, pod, `a pod on Node ${nodeName}`);
+        const outcome = await unlessPeerIsAway(observed, peer.name, dial(witness, pod, `a pod on Node ${nodeName}`));
+        if (outcome === undefined) continue;
         if (outcome.status === "ok") return outcome;
         if (outcomes.push(outcome) === MAX_WITNESSES) break;
     }

@@ -20,6 +20,8 @@ export interface PodWait {
     readonly retry?: string;
     /** Checks that may no longer be pending, because the node is back in service. */
     readonly required?: NodeHealth;
+    /** The program has changed the Node's labels or taints, so a DaemonSet may leave it. */
+    readonly mayDeselect?: boolean;
 }
 
 /** The replacement of a dead node is urgent, and its pods may depend on a node that is down. A rebuild in a healthy cluster is no such case. */

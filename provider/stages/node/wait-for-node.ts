@@ -6,14 +6,15 @@ import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/re
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
+import { podEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
 import { type Action, action, milestone, nothingToDo, onlyWhere, type Outcome } from "../stage";
-import { isAccepted } from "./node-host";
+import { isAccepted, type PodWait } from "./node-host";
 import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
 import { confirmKubelet, mayBeStale } from "./wait-for-kubelet";
-import { podEvidence, waitForPods } from "./wait-for-pods";
+import { waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
 const RETURNING = "waiting for the remaining pods";
@@ -43,17 +44,23 @@ export const seeNodeJoin = afterNetworkCheck(
     ),
 );
 
-/** Completes the proof after the uncordon, if a check that passed before the change could not run until now. */
+interface LastProof extends Pick<PodWait, "mayDeselect"> {
+    /** A hook has run since the previous proof. */
+    readonly followsHook: boolean;
+}
+
+/** Completes the proof after the uncordon, if a check that passed before the change could not run until now, or may fail by now. */
 export const waitForPendingChecks = onlyWhere(
-    (operation: HostOperation) => {
+    (operation: HostOperation, { followsHook }: LastProof) => {
         const { baseline = {}, health = {} } = operation.progress;
-        return !isAccepted(operation) && Object.keys(regressions(baseline, health)).length > 0;
+        const isOpen = followsHook || Object.keys(regressions(baseline, health)).length > 0;
+        return isOpen && runsWorkloads(operation) && !isAccepted(operation);
     },
     milestone(
         RETURNING,
         ({ timeouts }) => timeouts.ready,
-        async (operation: HostOperation, deadline: Deadline) => {
-            const wait = { stage: RETURNING, deadline, required: operation.progress.baseline ?? {} };
+        async (operation: HostOperation, { mayDeselect = false }: LastProof, deadline: Deadline) => {
+            const wait = { stage: RETURNING, deadline, mayDeselect, required: operation.progress.baseline ?? {} };
             await waitForPods(operation, await untilNodeReady(operation, wait), wait);
         },
     ),

@@ -1,21 +1,22 @@
-import { BALANCER_KUBECONFIG } from "../../adapters/k0s/balancer";
-import { type Deadline, waitFor } from "../../basics/deadline";
+import { type Deadline, throttled, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import type { PodEvidence } from "../../decide/host/wait-cause";
 import { describeIsolation, failingIn, reasonsIn, regressions } from "../../decide/state/health";
-import { describeFailing, hasFailed, minimumChecks, type SystemFacts } from "../../decide/state/system-pods";
+import { describeFailing, deselected, minimumChecks, withAddOnsPending } from "../../decide/state/system-pods";
 import type { NodeObject } from "../../model/cluster";
-import { ACCEPT_DEGRADED, allPassed, CHECK, type NodeHealth, PASSED, POD_CHECK } from "../../model/health";
+import { ACCEPT_DEGRADED, allPassed, CHECK, filterHealth, type NodeHealth, POD_CHECK } from "../../model/health";
 import { redactedLine } from "../../model/secrets";
-import { BALANCER, REQUIRED_DAEMON_SETS, type SystemPod } from "../../model/system-pods";
 import type { Topic } from "../../basics/topics";
-import { readSystemFacts, reportedHealth } from "../health/measure";
+import { deniesByDefault } from "../health/default-deny";
+import { mayAwaitEndOfTurn, type NodePods, podEvidence, podOf, readPods } from "../health/node-pods";
 import { type ProbePod, withProbePod } from "../health/probe-pod";
 import { checkTraffic } from "../health/traffic";
 import { explainedWait } from "../service/explained-wait";
-import { tryBalancer } from "./balancer";
-import { expectedOf, isAccepted, type NodeHost, podAdvice, type PodWait } from "./node-host";
+import { isAccepted, type NodeHost, podAdvice, type PodWait } from "./node-host";
 
+/** Milliseconds for which an add-on's pod is awaited, if it may depend on the end of the turn. */
+const ADD_ON_TIMEOUT = 60_000;
+/** Milliseconds before and between the comparisons of a new node with established ones. */
+const COMPARISON_PAUSES = { interval: 5000, maxInterval: 120_000 };
 /** Milliseconds for a new node's routes to appear. kube-router can take 30 s to reach the API. */
 const ROUTES_TIMEOUT = 45_000;
 
@@ -33,21 +34,33 @@ export async function waitForPods(
     wait: PodWait,
     confirm?: (hasStartedPod: boolean) => Promise<void>,
 ): Promise<void> {
-    const first = await untilPodsReady(host, node, wait);
+    const patience = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
+    const first = await untilPodsReady(host, node, wait, patience);
     const network = await proveNetwork(host, node, first.expected, wait);
     await confirm?.(network[CHECK.address]?.status === "ok");
-    const last = await untilPodsReady(host, node, wait);
+    const last = await untilPodsReady(host, node, wait, patience);
     host.progress.health = { ...last.health, ...network };
     for (const warning of new Set(warningsAfter(host, last, network)))
         host.log.warn(redactedLine(warning, host.inputs));
 }
 
-function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait): Promise<NodePods> {
+function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, patience: Deadline): Promise<NodePods> {
     return explainedWait(host, {
         ...wait,
         look: async () => {
             const found = await readPods(host, node, wait.deadline);
-            return unmet(found.expected, found.health, wait) ?? { done: found };
+            const { baseline = {} } = host.progress;
+            // A Node that has registered again receives the program's labels only after its turn.
+            const lacksLabels = Object.entries(host.inputs.labels).some(
+                ([key, value]) => found.node.labels[key] !== value,
+            );
+            const mayDeselect = wait.mayDeselect === true || lacksLabels;
+            let health = { ...found.health, ...(!mayDeselect && deselected(baseline, found)) };
+            const isOverdue =
+                patience.expired && wait.required === undefined && unmet(baseline, health, wait) !== undefined;
+            if (isOverdue && (await mayAwaitEndOfTurn(host, found.node)))
+                health = withAddOnsPending(health, found.daemonSets);
+            return unmet(found.expected, health, wait) ?? { done: { ...found, health } };
         },
         pods: (deadline) => podEvidence(host, node, deadline),
         advice: () =>
@@ -78,18 +91,35 @@ function untilPodStarts(host: NodeHost, probe: ProbePod, expected: NodeHealth, w
 }
 
 /** Without a baseline, a NetworkPolicy may be why no traffic arrives, so traffic between nodes is awaited only briefly. */
-function untilTrafficFlows(host: NodeHost, probe: ProbePod, expected: NodeHealth, wait: PodWait): Promise<NodeHealth> {
+async function untilTrafficFlows(
+    host: NodeHost,
+    probe: ProbePod,
+    expected: NodeHealth,
+    wait: PodWait,
+): Promise<NodeHealth> {
     const { baseline } = host.progress;
     const patience = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
+    // Other nodes may have joined since a new node's facts were gathered.
+    const observed = baseline ? host : { ...host, clusterFacts: { nodes: await host.cluster.kube.nodes() } };
+    let isDenied = false;
+    const compare = throttled(COMPARISON_PAUSES, async () => {
+        isDenied = await deniesByDefault(observed, wait);
+    });
     return waitFor({
         ...wait,
         host: host.target.address,
         interval: 500,
-        advice: podAdvice(host, wait, `the host's firewall, ${CHECK_NETWORK}`),
+        advice: podAdvice(host, wait, `the host's firewall, network policies, ${CHECK_NETWORK}`),
         look: async () => {
             // The pod's address changes if its sandbox is restarted.
             const pod = probe.address === undefined ? {} : await untilPodStarts(host, probe, expected, wait);
-            const health = { ...pod, ...(await checkTraffic(host, probe.address, baseline)) };
+            const health = { ...pod, ...(await checkTraffic(observed, probe.address, baseline)) };
+            const isBlocked = CHECK.local in failingIn(regressions(expected, health));
+            if (isBlocked && !isDenied && baseline?.[CHECK.local] === undefined) await compare();
+            if (isDenied) {
+                const others = filterHealth(expected, (check) => check !== CHECK.local);
+                return unmet(others, health, wait) ?? { done: health };
+            }
             const isolation = patience.expired ? undefined : describeIsolation(health);
             return unmet(expected, health, wait) ?? (isolation === undefined ? { done: health } : { seen: isolation });
         },
@@ -110,10 +140,11 @@ function warningsAfter(host: NodeHost, { pods, daemonSets, health }: NodePods, n
     // With `waitFor: "registered"`, pods that are absent or starting are expected.
     const minimum = inputs.waitFor === "registered" ? [] : minimumChecks(daemonSets);
     const withoutFault = minimum.filter((check) => podOf(check, pods)?.fault === undefined);
+    const settled = pods.filter(({ component = "" }) => health[POD_CHECK + component]?.status !== "pending");
     const skipped = network[CHECK.address]?.what;
     const isolation = describeIsolation(network);
     return [
-        ...describeFailing(pods, cluster.kube.now()),
+        ...describeFailing(settled, cluster.kube.now()),
         ...reasonsIn(failingIn(regressions(allPassed(withoutFault), health))),
         isAccepted(host) &&
             `${ACCEPT_DEGRADED} names ${nodeName}, so its pods and its network were not required to work`,
@@ -121,59 +152,6 @@ function warningsAfter(host: NodeHost, { pods, daemonSets, health }: NodePods, n
             "pods could not start before the change, so that was not checked afterwards",
         skipped !== undefined && `could not check that Node ${nodeName} can start pods: ${skipped}`,
         isolation !== undefined &&
-            `its pods appear to be cut off from the other nodes: ${isolation}. Check ${CHECK_NETWORK}`,
+            `its pods appear to be cut off from the other nodes: ${isolation}. Check network policies, ${CHECK_NETWORK}`,
     ].filter((warning) => warning !== false);
-}
-
-export async function podEvidence(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<PodEvidence> {
-    const { pods, expected, health } = await readPods(host, node, deadline);
-    const balancer = { name: `${BALANCER}-${node.name}`, fault: undefined };
-    return {
-        awaited: Object.keys(regressions(expected, health)).flatMap(
-            (check) => podOf(check, pods) ?? (check === POD_CHECK + BALANCER ? balancer : []),
-        ),
-        ready: pods.filter(({ ready }) => ready).map(({ name }) => name),
-    };
-}
-
-function podOf(check: string, pods: readonly SystemPod[]): SystemPod | undefined {
-    return pods.find(({ component = "", deleting }) => POD_CHECK + component === check && !deleting);
-}
-
-interface NodePods extends SystemFacts {
-    readonly health: NodeHealth;
-    readonly expected: NodeHealth;
-}
-
-async function readPods(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<NodePods> {
-    const facts = await readSystemFacts(host.cluster, node);
-    const { pods, daemonSets } = facts;
-    const known = [...pods.map(({ component }) => component), ...daemonSets.map(({ name }) => name)];
-    const reported = reportedHealth({ ...facts, announced: await announcedComponents(host, known, deadline) });
-    const mayLag = reported[POD_CHECK + BALANCER]?.status === "failing" && !hasFailed(pods, BALANCER);
-    const isServing = mayLag && (await tryBalancer(host, deadline)) === "serves";
-    const health = { ...reported, ...(isServing && { [POD_CHECK + BALANCER]: PASSED }) };
-    return { ...facts, health, expected: expectedOf(host, daemonSets) };
-}
-
-/**
- * Of the components that the API does not show, those that k0s's files on the hosts announce. A worker's Node proves its balancer,
- * whereas a controller's kubelet bypasses it. The DaemonSets can be missing only while the cluster has no other Node.
- */
-async function announcedComponents(
-    { kind, target, cluster, clusterFacts, nodeName }: NodeHost,
-    known: readonly (string | undefined)[],
-    deadline: Deadline,
-): Promise<string[]> {
-    const isFirst = clusterFacts.nodes.every(({ name }) => name === nodeName);
-    const manifests = Object.entries(isFirst ? REQUIRED_DAEMON_SETS : {}).map(([component, path]) => ({
-        component,
-        host: cluster.helper,
-        path: `${cluster.helperFacts.dataDir}/${path}`,
-    }));
-    const balancer = kind === "controller" ? [{ component: BALANCER, host: target, path: BALANCER_KUBECONFIG }] : [];
-    const checks = [...balancer, ...manifests]
-        .filter(({ component }) => !known.includes(component))
-        .map(async ({ component, host, path }) => ((await host.exists(path, deadline)) ? [component] : []));
-    return (await Promise.all(checks)).flat();
 }

@@ -3,10 +3,11 @@ import { RefusedError } from "../../basics/errors";
 import { unchanged } from "../../decide/plans/refusal";
 import { refuseRenamingRestart } from "../../decide/state/renamed";
 import type { KnownSettings } from "../../model/host";
+import { requireFiles } from "../files/files-in-use";
 import type { HostOperation } from "../operation";
 import { action, answer, nothingToDo, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
-import { planReinstall, requireFiles, tryReinstall } from "./plan-reinstall";
+import { planReinstall, tryReinstall } from "./plan-reinstall";
 
 const STAGE = "comparing k0s settings";
 

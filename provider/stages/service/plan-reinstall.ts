@@ -16,7 +16,6 @@ import type { KnownSettings, NodeSettings } from "../../model/host";
 import { flagValue, normalFlags, sameFlags } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation } from "../operation";
-import { fileReferences } from "../files/referred-files";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
 import type { FileContent } from "./file-content";
 
@@ -256,7 +255,7 @@ export async function tryReinstall(
     }
 }
 
-async function argumentsAfter(
+export async function argumentsAfter(
     operation: HostOperation,
     { unit }: ReinstallPlan,
     deadline: Deadline,
@@ -265,28 +264,6 @@ async function argumentsAfter(
     const path = unitPath(init, operation.kind);
     const content = unit?.content ?? (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
     return argumentsIn(content, init) ?? [];
-}
-
-/** A running controller receives no files from its helper. `pending`: paths that the update has yet to write. */
-export async function requireFiles(
-    operation: HostOperation,
-    { content }: PlannedContent,
-    deadline: Deadline,
-    pending: readonly string[] = [],
-): Promise<void> {
-    const { target, inputs } = operation;
-    const references = await fileReferences(target, parseK0sYaml(content), inputs.dataDir, deadline);
-    if (references.length === 0) return;
-    const paths = references.map(({ path }) => path);
-    const found = await target.material.describe(paths, deadline);
-    const absent = found.filter(({ kind }) => kind === "absent").map(({ path }) => path);
-    const missing = references.filter(({ path }) => absent.includes(path) && !pending.includes(path));
-    if (missing.length === 0) return;
-    const names = missing.map(({ path, from }) => `${path} (${from})`).join(", ");
-    const advice =
-        "Create them on this host or revert the change, then run `pulumi up` again. " +
-        unchanged(operation.begunBefore);
-    throw refused(operation, `k0s.yaml would refer to missing files: ${names}`, { advice });
 }
 
 function refused({ target, begunBefore }: HostOperation, what: string, more: Partial<ErrorDetails> = {}): RefusedError {

@@ -7,12 +7,8 @@ import { settingsOf } from "../../../provider/decide/tasks/changes";
 import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
-import {
-    planReinstall,
-    type ReinstallPlan,
-    requireFiles,
-    tryReinstall,
-} from "../../../provider/stages/service/plan-reinstall";
+import { planReinstall, type ReinstallPlan, tryReinstall } from "../../../provider/stages/service/plan-reinstall";
+import { requireFiles } from "../../../provider/stages/files/files-in-use";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";

@@ -1,0 +1,25 @@
+/** Tells a new node's broken network from a CNI that drops all traffic to pods that no network policy selects. */
+import { optional } from "../../basics/optional";
+import { OWNER_ANNOTATION } from "../../decide/host/names";
+import { CHECK } from "../../model/health";
+import type { NodeHost, PodWait } from "../node/node-host";
+import { measureNetwork } from "./measure";
+import { isInService, MAX_WITNESSES, witnessFor } from "./traffic";
+
+/** True if established nodes cannot reach a probe pod of their own either. A node whose join is unfinished may share the fault. */
+export async function deniesByDefault(host: NodeHost, wait: PodWait): Promise<boolean> {
+    const { cluster, clusterFacts, nodeName } = host;
+    const established = clusterFacts.nodes.filter(
+        (node) => node.name === cluster.helperFacts.nodeName || OWNER_ANNOTATION in node.annotations,
+    );
+    const statuses: (string | undefined)[] = [];
+    for (const node of established) {
+        const target = node.name !== nodeName && isInService(node) ? witnessFor(host, node) : undefined;
+        if (target === undefined) continue;
+        const alone = { cluster, nodeName: node.name, target, clusterFacts: { nodes: [] } };
+        const status = (await optional(measureNetwork(alone, node, wait)))?.[CHECK.local]?.status;
+        if (status === "ok") return false;
+        if (statuses.push(status) === MAX_WITNESSES) break;
+    }
+    return statuses.includes("failing");
+}
