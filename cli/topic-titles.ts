@@ -24,6 +24,7 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "name-taken": "The node's name is in use, or the host has a different one",
     "broken-installation": "k0s is stopped, damaged or uninstalled",
     "system-pods": "A node fails a health check",
+    workloads: "Applications did not recover from a drain, or a volume would be stranded",
     "version-mismatch": "k0s versions differ or are incompatible",
     "upgrade-refused": "An upgrade failed its checks and did not start",
     "upgrade-failed": "An upgrade stopped at a node",

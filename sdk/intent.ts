@@ -12,7 +12,10 @@ import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
 
-type Settings = Pick<MkeControllerNodeArgs, "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight">;
+type Settings = Pick<
+    MkeControllerNodeArgs,
+    "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks"
+>;
 
 interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
@@ -66,7 +69,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
         },
         declaration.links,
     );
-    const { onUnreachable, allowStrandedWorkers, lock, preflight } = declaration.settings;
+    const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;
     const hosts = hostList(declaration);
     const resolved =
         dependents === undefined || sdk.runtime.isDryRun()
@@ -80,7 +83,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
         resetsOnDestroy: declaration.resetsOnDestroy,
         intent: {
             hosts,
-            settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight }),
+            settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
             ...defined({ joinsFirst, minControllers }),
         },
     });

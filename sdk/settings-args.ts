@@ -42,13 +42,17 @@ export interface K0sArgs {
 export interface DrainArgs {
     /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
     enabled?: Input<boolean>;
-    /** Seconds to wait for evictions, and then again for volumes to detach. Excludes the wait for other drains. Default 300. */
+    /**
+     * Seconds for each of a drain's waits: for the evictions, for volumes to detach, and for the evicted workloads to be Ready again.
+     * Excludes the wait for other drains. Default 300.
+     */
     timeout?: Input<number>;
     /** Termination grace period of evicted pods in seconds; -1 uses each pod's own value. Default -1. */
     gracePeriod?: Input<number>;
     /**
      * What to do if the drain fails. `continue` logs a warning and removes the node with its remaining pods, as mkectl
-     * does. `fail` aborts the removal. Default `continue`.
+     * does. `fail` aborts the removal. Default: `continue`, unless that would lose a pod's local data or leave a replaced node's
+     * workloads down. An explicit `continue` waives that protection too.
      */
     onFailure?: Input<"continue" | "fail">;
     /**
@@ -72,6 +76,11 @@ export interface DrainArgs {
      * the node returns to service. Default: none.
      */
     evictTaint?: Input<string>;
+    /**
+     * Lets a replacement give up the persistent volumes that exist only on the old host, which loses their data. For applications
+     * that resynchronise from their peers: all other replicas must be Ready. Default false: such a replacement is refused.
+     */
+    deleteLocalData?: Input<boolean>;
 }
 
 /**

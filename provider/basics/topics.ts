@@ -22,6 +22,7 @@ export const TOPICS = [
     "name-taken",
     "broken-installation",
     "system-pods",
+    "workloads",
     "version-mismatch",
     "upgrade-refused",
     "upgrade-failed",

@@ -68,6 +68,7 @@ const drain = object({
     podSelector: { shape: text(labelSelector) },
     deleteBlockedPodsAfter: { shape: seconds },
     evictTaint: { shape: text(taint) },
+    deleteLocalData: { shape: bool },
 });
 
 const count = number({

@@ -21,6 +21,8 @@ export interface HeldLock {
     stretch(seconds: number): Promise<void>;
     /** Records the operation in the Lease. Call it before the first change (safety.md 11). */
     record(record: OperationRecord): Promise<void>;
+    /** Deletes that record, for an operation that has failed and was undone. */
+    withdraw(): Promise<void>;
     /** Stops renewing and skips the release, because this operation has destroyed the cluster and the Lease with it. */
     forget(): void;
     /** As last written. */
@@ -71,6 +73,11 @@ export class HeldLease implements HeldLock {
     async record(record: OperationRecord): Promise<void> {
         await this.write((lease) => withRecord(lease, record));
         this.recorded = record;
+    }
+
+    async withdraw(): Promise<void> {
+        const { recorded } = this;
+        if (recorded !== undefined) await this.write((lease) => withoutRecord(lease, recorded));
     }
 
     forget(): void {

@@ -6,7 +6,7 @@ function noLock(): never {
 
 /** For dry runs and for steps that run before the lock is taken. */
 export const NO_LOCK: HeldLock = {
-    ...{ prove: noLock, stretch: noLock, record: noLock, forget: noLock, found: undefined },
+    ...{ prove: noLock, stretch: noLock, record: noLock, withdraw: noLock, forget: noLock, found: undefined },
     get lease() {
         return noLock();
     },

@@ -1,7 +1,6 @@
 /** What works on a node, as named checks (safety.md 36). The names are stored in host markers and annotations. */
 import { shellWord } from "../basics/shell";
 import { bagOf, isBag } from "./bag";
-import type { NodeObject } from "./cluster";
 
 export const CHECK = {
     ready: "ready",
@@ -60,16 +59,13 @@ export function isNodeHealth(value: unknown): value is NodeHealth {
     return isBag(value) && Object.values(value).every((outcome) => typeof bagOf(outcome)["status"] === "string");
 }
 
-/** On a Node: the checks that had not passed when its join ended, separated by commas. */
-export const UNPROVEN_ANNOTATION = "pulumi-mke/unproven";
-
 /** An environment variable with the hosts or Node names whose failed checks only cause a warning. */
 export const ACCEPT_DEGRADED = "PULUMI_MKE_ACCEPT_DEGRADED";
 
-export function overrideAdvice(nodeName: string): string {
-    return `To accept the node as it is, run \`${ACCEPT_DEGRADED}=${shellWord(nodeName)} pulumi up\`.`;
+export function acceptCommand(names: readonly string[]): string {
+    return `\`${ACCEPT_DEGRADED}=${shellWord([...new Set(names)].join(","))} pulumi up\``;
 }
 
-export function unprovenChecks({ annotations }: Pick<NodeObject, "annotations">): string[] {
-    return annotations[UNPROVEN_ANNOTATION]?.split(",") ?? [];
+export function overrideAdvice(nodeName: string): string {
+    return `To accept the node as it is, run ${acceptCommand([nodeName])}.`;
 }

@@ -108,6 +108,8 @@ export interface DrainInputs {
     readonly deleteBlockedPodsAfter?: number;
     /** A taint that the Node has from the end of its evictions until it is uncordoned. */
     readonly evictTaint?: string;
+    /** A replacement may give up the persistent volumes that exist only on this host. */
+    readonly deleteLocalData?: boolean;
 }
 
 /** A group of workers with a limit on how many may be unavailable at once. */

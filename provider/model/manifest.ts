@@ -74,6 +74,11 @@ export interface DeclaredNode {
     readonly machineId?: string | undefined;
     readonly clusterId?: string | undefined;
     readonly links?: Links | undefined;
+    /** These two are known once the engine has checked it. */
+    readonly hasKubelet?: boolean;
+    readonly startupTaints?: readonly string[];
+    /** This run replaces the node that the resource had before. */
+    readonly isReplacement?: boolean;
     /** `declared`: the engine has not checked it, because it is untargeted or skipped. `pending`: checked, but not joined. */
     readonly progress: "declared" | "pending" | "joined";
 }

@@ -37,3 +37,13 @@ export function parseSelector(text: string): Requirement[] | undefined {
     });
     return requirements.every((one) => one !== undefined) ? requirements : undefined;
 }
+
+/** The inverse of `parseSelector`. */
+export function formatSelector(requirements: readonly Requirement[]): string {
+    const format = ({ key, operator, values }: Requirement): string => {
+        if (operator === "In" && values.length === 1) return `${key}=${values.join()}`;
+        if (operator.endsWith("In")) return `${key} ${operator.toLowerCase()} (${values.join()})`;
+        return operator === "Exists" ? key : `!${key}`;
+    };
+    return requirements.map(format).join();
+}

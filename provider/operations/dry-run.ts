@@ -40,6 +40,8 @@ import { newNode, type Session } from "./reconcile/session";
 import { settled } from "./reconcile/settled";
 import type { Round } from "./reconcile/task";
 import { editOf } from "./update/repair";
+import { dryRunRemoval } from "../pipelines/before-remove";
+import { removalOf } from "./reconcile/remove-node";
 
 /** Any token will do, because nothing is written. */
 const NEW_TOKEN = "00000000-0000-0000-0000-000000000000";
@@ -56,7 +58,7 @@ export interface DryRun extends Forecast {
 /** A dry run whose session is open, and whose plans have not passed their checks yet. */
 export interface OpenDryRun extends DryRun {
     /** Runs the checks of a plan that write nothing. `unknown`: names of inputs whose values are substitutes. */
-    readonly checksOf: (plan: ChangePlan, unknown?: readonly string[]) => Promise<Findings>;
+    readonly checksOf: (plan: ChangePlan | RemovePlan, unknown?: readonly string[]) => Promise<Findings>;
 }
 
 /** Adapts a dry run to an operation that is one of several in a run. */
@@ -78,10 +80,11 @@ export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefine
 
 /** Replaces each plan that fails a check with that refusal. */
 async function checked({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
-    const check = async <P extends ChangePlan>(plan: P | Refusal): Promise<P | Refusal> => {
+    const check = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
-        const { failed, unchecked } = await checksOf(plan);
+        const { failed, unchecked, warnings } = await checksOf(plan);
         if (failed[0] !== undefined) return failed[0].refusal;
+        if (plan.kind === "remove") return { ...plan, notes: [...plan.notes, ...warnings] };
         if (plan.kind !== "add" || unchecked.length === 0) return plan;
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
@@ -90,7 +93,11 @@ async function checked({ checksOf, ...result }: OpenDryRun, session: Session): P
         ...result,
         warnings: await externalWarnings(session, result.facts),
         create: await check(create),
-        known: known && { ...known, update: await check<ChangePlan>(known.update) },
+        known: known && {
+            ...known,
+            update: await check<ChangePlan>(known.update),
+            remove: known.remove.kind === "remove" ? await check(known.remove) : known.remove,
+        },
     };
 }
 
@@ -123,7 +130,11 @@ export function withDryRun<T>(
 type ChangePlan = AddOnHost | UpdatePlan;
 type AnyPlan = ChangePlan | RemovePlan | EndOfCluster;
 
-async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: readonly string[]): Promise<Findings> {
+async function checks(
+    round: Omit<Round, "plan">,
+    plan: ChangePlan | RemovePlan,
+    unknown?: readonly string[],
+): Promise<Findings> {
     const { host, cluster, inputs, requested } = round.facts;
     switch (plan.kind) {
         case "add":
@@ -133,14 +144,28 @@ async function checks(round: Omit<Round, "plan">, plan: ChangePlan, unknown?: re
             if (!isRefusal(rest)) return checks(round, rest, unknown);
             return { ...NO_FINDINGS, failed: [{ refusal: rest, isExternal: false }] };
         }
-        case "rebuild":
-            return host ? dryRunFutureJoin(joinAfterRebuild({ ...round, plan }, host), unknown) : NO_FINDINGS;
+        case "remove":
+            return removalChecks(round, plan, "remove");
+        case "rebuild": {
+            const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.removeFirst ?? []) };
+            const removal = await removalChecks({ ...round, facts }, plan.removal, "rebuild");
+            if (host === undefined || removal.failed.length > 0) return removal;
+            return dryRunFutureJoin(joinAfterRebuild({ ...round, plan }, host), unknown);
+        }
         case "repair": {
             const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
             const more = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, more), plan, unknown);
         }
     }
+}
+
+function removalChecks(
+    round: Omit<Round, "plan">,
+    plan: RemovePlan,
+    recordAs: "remove" | "rebuild",
+): Promise<Findings> {
+    return dryRunRemoval(...removalOf({ ...round, plan }, { recordAs }));
 }
 
 /** The pipelines that a plan would run. Only their titles are read. */

@@ -30,6 +30,7 @@ import type { HostOperation } from "../stages/operation";
 import { deleteStaleObject } from "../stages/membership/delete-objects";
 import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, Result, step } from "./pipeline";
+import { awaitPredecessor } from "../stages/workloads/recovery";
 
 /** A dry run does not know the new member's ID. etcd never assigns this one. */
 const NO_MEMBER_YET = 0n;
@@ -120,6 +121,7 @@ const finishNode = pipeline((_: HostOperation, memberId: bigint, upgrade: Upgrad
     step(backUpAfter, "add"),
     runAfterStart,
     runAfterAdd,
+    awaitPredecessor,
     proveLock,
     markJoined,
 ]);

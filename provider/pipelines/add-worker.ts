@@ -16,6 +16,7 @@ import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
+import { awaitPredecessor } from "../stages/workloads/recovery";
 
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
 export const addWorker = pipeline<HostOperation>(() => [
@@ -47,6 +48,7 @@ const finishJoin = pipeline<HostOperation>(() => [
     step(registerWithMke, false),
     runAfterStart,
     runAfterAdd,
+    awaitPredecessor,
     proveLock,
     markJoined,
 ]);

@@ -10,7 +10,6 @@ import { waitForContainerd } from "../stages/files/containerd-restart";
 import { requireFiles } from "../stages/files/files-in-use";
 import { dropFiles, obsoleteFiles, putFiles } from "../stages/files/program-files";
 import { noteCommandsDone } from "../stages/maintenance/progress";
-import { liftOwnCordon } from "../stages/node/drain-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
@@ -33,6 +32,7 @@ import {
     switchVersion,
     verifySwitched,
 } from "./switch-version";
+import { returnToService } from "./return-to-service";
 
 /** Applies the plan's changes. With `proof`, a proof follows the last one. */
 export const changeNode = pipeline((operation: HostOperation, context: UpdateContext, proof: Proof | undefined) => {
@@ -148,9 +148,13 @@ async function returnToServiceIfRefused(operation: HostOperation, run: () => Pro
     try {
         await run();
     } catch (error) {
-        if (error instanceof RefusedError) await returnToService(operation);
+        if (error instanceof RefusedError) await proveAndReturn(operation);
         throw error;
     }
 }
 
-const returnToService = pipeline((_: HostOperation) => [step(waitForHost, []), waitForNode, liftOwnCordon]);
+const proveAndReturn = pipeline((_: HostOperation) => [
+    step(waitForHost, []),
+    waitForNode,
+    step(returnToService, { stopped: undefined, isDrained: true }),
+]);

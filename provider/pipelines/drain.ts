@@ -1,48 +1,57 @@
 import { optional } from "../basics/optional";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { waitForDetach } from "../stages/node/volumes";
-import { MkeError, reasonOf } from "../basics/errors";
-import { cordonNode, drainNode, undoCordon, withFate, type DrainConditions } from "../stages/node/drain-node";
+import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { Machine, Operation } from "../stages/operation";
 import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
+import type { DrainNote } from "../model/workloads";
+import { moveReplicas } from "../stages/workloads/keep-serving";
+import { noteWorkloads } from "../stages/workloads/recovery";
+import { returnAfterFailure } from "./return-to-service";
 
 /** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
 export function whileUnavailable(operation: Operation, run: () => Promise<void>): Promise<void> {
     return operation.whileAway(run);
 }
 
-/** Cordons and drains the Node, within `drain.concurrency`. `first` runs in the same turn, so a node that is still waiting is untouched. */
-export const drain = pipeline(({ inputs, held }: Operation, watch?: KubeletWatch, first?: Steps<Operation>) => {
+export interface DrainOptions {
+    /** Both run in the same drain slot, so a node that is still waiting is untouched. */
+    readonly first?: Steps<Operation>;
+    readonly last?: Steps<Operation>;
+    /** Receives the workloads to await. Without it, none is noted. */
+    readonly note?: Result<DrainNote | undefined> | undefined;
+    readonly watch?: KubeletWatch | undefined;
+}
+
+/** Cordons and drains the Node, within `drain.concurrency`. */
+export const drainInSlot = pipeline(({ inputs, held }: Operation, { first, last, note, watch }: DrainOptions) => {
     const conditions = new Result<DrainConditions>({ turn: held, watch });
-    const inTurn = (operation: Operation, run: () => Promise<void>): Promise<void> =>
+    const inSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
         operation.takingTurnToDrain((turn) => {
             conditions.value = { turn, watch };
             return run();
         });
-    const evict = [step(drainNode, conditions), step(waitForDetach, conditions), applyEvictTaint];
-    return inputs.drain.enabled ? around(inTurn, [first, cordonNode, around(uncordonOnFailure, evict)]) : first;
+    const evict = [
+        (note ?? new Result<DrainNote | undefined>(undefined)).from(noteWorkloads, note !== undefined),
+        cordonNode,
+        pipeline<Operation>(() => note?.value && step(moveReplicas, note.value, conditions)),
+        [step(drainNode, conditions), step(waitForDetach, conditions), applyEvictTaint],
+    ];
+    return inputs.drain.enabled ? around(inSlot, [first, evict, last]) : first;
 });
 
-async function uncordonOnFailure(operation: Operation, run: () => Promise<void>): Promise<void> {
-    try {
-        await run();
-    } catch (error) {
-        throw error instanceof MkeError ? await uncordonAfter(operation, error) : error;
-    }
-}
-
-/** The operation is aborted, so the Node becomes schedulable again if it works and the cordon is ours. */
-async function uncordonAfter(operation: Operation, error: MkeError): Promise<MkeError> {
-    const { nodeName, log } = operation;
-    try {
-        return withFate(error, `Node ${nodeName} ${await undoCordon(operation)}.`);
-    } catch (reason) {
-        log.warn(`Node ${nodeName} stays cordoned: ${reasonOf(reason)}`);
-        return withFate(error, `Node ${nodeName} stays cordoned.`);
-    }
-}
+/** The drain of a turn. The turn awaits the workloads after its uncordon. */
+export const drain = pipeline((operation: Operation) =>
+    around<Operation>(
+        (_, run) =>
+            run().catch(async (error: unknown) => {
+                throw await returnAfterFailure(operation, error, { stopped: undefined, isDrained: true });
+            }),
+        step(drainInSlot, { note: new Result<DrainNote | undefined>(undefined) }),
+    ),
+);
 
 /** Runs `hooks.beforeStop` and the steps that stop k0s. After a failure the node may still serve, so `hooks.afterStart` undoes the hook. */
 export function stoppingK0s<On>(host: Machine | undefined, steps: Steps<On>): Steps<On> {

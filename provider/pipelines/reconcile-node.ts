@@ -3,7 +3,6 @@ import type { Mending, RepairAction } from "../decide/tables/mending";
 import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
 import { takeBaseline } from "../stages/health/baseline";
-import { liftOwnCordon } from "../stages/node/drain-node";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -15,6 +14,8 @@ import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
+import { awaitReturn } from "../stages/workloads/recovery";
+import { returnToService } from "./return-to-service";
 
 /** Gets a node that is being adopted running, and marks it. Never resets or removes it (safety.md 13). */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
@@ -22,7 +23,11 @@ export const reconcileNode = pipeline((operation: HostOperation, action: Mending
     step(repairNode, action),
     // The baseline of an adoption is not recorded, so only an earlier turn's may stay in the marker.
     () => delete operation.progress.baseline,
-    hasUnfinishedUpgrade(operation) && [liftOwnCordon, runAfterUpgrade, completeUpgrade, step(releaseTurn, [])],
+    // The revert of a replacement adopts the node that the replacement had begun to remove.
+    (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
+        step(returnToService, { stopped: operation, isDrained: true }),
+    markerOf(operation.hostFacts) && step(awaitReturn, false),
+    hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseTurn, [])],
     step(markExisting, action !== "adopt"),
 ]);
 

@@ -1,12 +1,10 @@
-import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";
+import { finishedLeave } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { defined } from "../basics/defined";
 import type { Leaver } from "../decide/state/controller-lease";
 import type { Member } from "../model/cluster";
-import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
-import { checkExternalAddress } from "../stages/checks/external-address";
+import { verifyMembership } from "../stages/checks/check-cluster";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
-import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { proveSameEtcd } from "../stages/checks/same-etcd";
 import {
     deleteControllerLeases,
@@ -25,45 +23,49 @@ import { recordRemoved } from "../stages/membership/record-removed";
 import { stopLeaver } from "../stages/service/reset-host";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { recordOf, recordRemoval } from "../stages/record-operation";
-import { checkVersions } from "../stages/checks/check-versions";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { Operation } from "../stages/operation";
-import { beforeRemoval, deregister, resetMachine, type WorkerRemoval } from "./remove-worker";
+import { beforeRemoval, deregister, resetMachine } from "./remove-worker";
 import { concurrently, on, pipeline, step } from "./pipeline";
-import { drain, stoppingK0s } from "./drain";
+import type { Removal } from "./before-remove";
+import { drainInSlot } from "./drain";
+import { handOver } from "./hand-over";
 import { releaseUpgradeRecord } from "../stages/upgrade/progress";
 
 /** What of a controller is left to remove: decided by the matrix, found in the facts. */
 export interface ControllerRemoval
-    extends WorkerRemoval, Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {}
+    extends
+        Omit<Removal, "member" | "resumes">,
+        Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {}
 
 /**
  * Drains a controller, removes it from etcd, deletes its objects and resets its host. The drain comes first because leaving etcd
  * stops the kubelet (observed.md 2); only broken hosts follow the other order.
  */
 export const removeController = pipeline((operation: Operation, removal: ControllerRemoval) => {
-    const { held, inputs, nodeName, clusterFacts } = operation;
+    const { held, inputs } = operation;
     const { host, member, node, steps } = removal;
     const finished = finishedLeave(held.found, inputs, removal);
     const gone = member?.id ?? finished;
     const watch = host === undefined && node !== undefined ? KubeletWatch.of(operation, node) : undefined;
-    return [
-        checkVersions,
-        // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
-        finished === undefined && step(requireStableCluster, exemptFromHealth(clusterFacts, nodeName, member)),
-        member !== undefined && removal.recordAs !== "rebuild" && warnOfPinnedAddress,
-        member && steps.leave === "leave" && on(host ?? operation, step(checkExternalAddress, "removal")),
-        step(beforeRemoval, removal),
-        member && step(backUpBefore, "remove"),
-        step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove", gone)),
-        isObjectFirst(removal) && step(deleteObject, removal),
-        steps.order !== "leave-first" && node && steps.drain && step(drain, watch),
-        stoppingK0s<Operation>(member && host, step(leaveAndReset, removal, watch)),
-        step(verifyMembership, defined({ removed: member?.id })),
-        gone !== undefined && [step(recordRemoved, gone, host), warnOfStaleKubeProxy],
-        step(deregister, removal, gone !== undefined),
-        gone !== undefined && step(backUpAfter, "remove"),
-    ];
+    return step(handOver, removal, {
+        begin: [
+            step(beforeRemoval, removal),
+            member && step(backUpBefore, "remove"),
+            step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove", gone)),
+            isObjectFirst(removal) && step(deleteObject, removal),
+        ],
+        drains: steps.order !== "leave-first" && node !== undefined && steps.drain,
+        watch,
+        stops: member && host,
+        leave: step(leaveAndReset, removal, watch),
+        finish: [
+            step(verifyMembership, defined({ removed: member?.id })),
+            gone !== undefined && [step(recordRemoved, gone, host), warnOfStaleKubeProxy],
+            step(deregister, removal, gone !== undefined),
+            gone !== undefined && step(backUpAfter, "remove"),
+        ],
+    });
 });
 
 /** An EtcdMember that is already marked as left needs no wait. */
@@ -113,7 +115,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, dra
     return [
         on(host, [proveSameEtcd, stopLeaver]),
         shortenLock,
-        drainsNow && node && steps.drain && drain,
+        drainsNow && node && steps.drain && step(drainInSlot, {}),
         proveLock,
         node && step(deleteNode, node),
         controlNode && step(deleteControlNode, controlNode),

@@ -1,49 +1,38 @@
 import type { RemovePlan } from "../decide/plans/plan";
-import type { OperationRecord } from "../model/host";
 import { runAfterRemove, runBeforeRemove, skippedHooks } from "../stages/hooks";
 import { deleteNode } from "../stages/node/delete-node";
 import { proveLock } from "../stages/prove-lock";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { cleanFolders, forgetMachine, resetHost, stopService } from "../stages/service/reset-host";
-import { checkVersions } from "../stages/checks/check-versions";
 import { deregisterFromMke } from "./mke";
-import type { HostOperation, Machine, Operation } from "../stages/operation";
-import { around, on, pipeline, step } from "./pipeline";
-import { drain, stoppingK0s, whileUnavailable } from "./drain";
-
-/** What of a node is left to remove: decided by the matrix, found in the facts. */
-export interface WorkerRemoval extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "successor">> {
-    /** undefined: the host is unreachable or not ours, and only the cluster's side is done. */
-    readonly host: HostOperation | undefined;
-    /** What the record of the operation says; default `remove`. */
-    readonly recordAs?: OperationRecord["kind"];
-}
+import type { Machine, Operation } from "../stages/operation";
+import { on, pipeline, step } from "./pipeline";
+import type { Removal } from "./before-remove";
+import { handOver } from "./hand-over";
 
 /** Drains a worker, deletes its Node and resets its host (observed.md 13). */
-export const removeWorker = pipeline((operation: Operation, removal: WorkerRemoval) => {
+export const removeWorker = pipeline((operation: Operation, removal: Removal) => {
     const { node, steps } = removal;
     // Without k0s installed, only the marker is on the host.
     const host = steps.machine === "none" ? undefined : removal.host;
-    const begin = [
-        step(beforeRemoval, removal),
-        step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove")),
-    ];
-    const leave = [
-        checkVersions,
-        node && steps.drain ? step(drain, undefined, begin) : begin,
-        stoppingK0s<Operation>(host, [proveLock, on(host, stopService)]),
-        node && [proveLock, step(deleteNode, node)],
-    ];
-    return [
-        node === undefined ? leave : around(whileUnavailable, leave),
-        on(host, [() => operation.held.prove(), step(resetMachine, steps, () => proveLock(operation))]),
-        step(deregister, removal, false),
-        host === undefined && on(removal.host, [proveLock, runAfterRemove, forgetMachine]),
-    ];
+    return step(handOver, removal, {
+        begin: [
+            step(beforeRemoval, removal),
+            step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove")),
+        ],
+        drains: node !== undefined && steps.drain,
+        stops: host,
+        leave: [proveLock, on(host, stopService), node && [proveLock, step(deleteNode, node)]],
+        finish: [
+            on(host, [() => operation.held.prove(), step(resetMachine, steps, () => proveLock(operation))]),
+            step(deregister, removal, false),
+            host === undefined && on(removal.host, [proveLock, runAfterRemove, forgetMachine]),
+        ],
+    });
 });
 
 /** Runs `hooks.beforeRemove` if the host may be changed. */
-export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pick<WorkerRemoval, "host">) =>
+export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pick<Removal, "host">) =>
     host === undefined
         ? () => skippedHooks(inputs).forEach((line) => log.line(line, "quiet"))
         : on(host, runBeforeRemove),
@@ -53,7 +42,7 @@ export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pic
 export const deregister = pipeline(
     (
         { clusterFacts, inputs, log }: Operation,
-        { successor }: Pick<WorkerRemoval, "successor">,
+        { successor }: Pick<Removal, "successor">,
         membershipChanged: boolean,
     ) =>
         successor === undefined || !clusterFacts.mke

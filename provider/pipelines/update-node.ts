@@ -1,7 +1,7 @@
 /**
  * Every change to a running node (safety.md 36):
  *
- *     check → record the baseline → hooks → drain → change → prove → uncordon → verify → clear the record
+ *     check → record the baseline → hooks → drain → change → prove → uncordon → workloads → verify → clear the record
  */
 import { MkeError } from "../basics/errors";
 import { optional } from "../basics/optional";
@@ -17,12 +17,16 @@ import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-v
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { waitForRotation } from "../stages/checks/rotation";
 import { takeBaseline } from "../stages/health/baseline";
+<<<<<<< Updated upstream
 import { hasUpgradeHooks } from "../stages/health/node-pods";
 import { hasHook, runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
+=======
+import { hasHook, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
+>>>>>>> Stashed changes
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
 import { backUpBefore } from "../stages/membership/backup";
-import { cordonNode, liftOwnCordon } from "../stages/node/drain-node";
+import { cordonNode } from "../stages/node/drain-node";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
@@ -33,6 +37,8 @@ import { changeNode } from "./change-node";
 import { drain, stoppingK0s, whileUnavailable } from "./drain";
 import { around, on, pipeline, step, type Steps } from "./pipeline";
 import { markExisting, startsK0s } from "./reconcile-node";
+import { awaitReturn, noteWorkloads } from "../stages/workloads/recovery";
+import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
@@ -68,7 +74,7 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     ];
     return [
         stops && step(checkExternalAddress, "stop"),
-        !needsProof && on(begun, change),
+        !needsProof && on(begun, [change, repair.uncordon && step(awaitReturn, false)]),
         needsProof && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
         maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
         () => rememberRemovedId(operation, changes.previous),
@@ -91,7 +97,7 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence }: U
     ];
 });
 
-const openTurn = pipeline(({ hostFacts }: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
+const openTurn = pipeline(({ inputs, hostFacts }: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
     const { upgrade, maintenance } = context;
     const { current } = markerOf(hostFacts)?.maintenance ?? {};
     return [
@@ -99,20 +105,23 @@ const openTurn = pipeline(({ hostFacts }: HostOperation, context: UpdateContext,
         maintenance?.from === "commands" && recordMaintenance,
         step(recordTurn, holds, holds.includes("restart")),
         holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
-        context.drain && drain,
+        // A reboot also stops the pods of a node that has nowhere to drain them to.
+        context.drain ? drain : disrupts(context.sequence, "reboot") && step(noteWorkloads, inputs.drain.enabled),
     ];
 });
 
-const resumeService = pipeline(({ clusterFacts, hostFacts, nodeName }: HostOperation, context: UpdateContext) => {
+const resumeService = pipeline((operation: HostOperation, context: UpdateContext) => {
+const { clusterFacts, hostFacts, nodeName } = operation;
     // An interrupted turn or removal may have run `beforeStop`.
     const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
     const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
     return [
-        (disrupts(context.sequence, "restart") || wasInterrupted) && runAfterStart,
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
-        !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) && liftOwnCordon,
+        step(returnToService, {
+ stopped: disrupts(context.sequence, "restart") || wasInterrupted ? operation : undefined,
+ isDrained: !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) }),
     ];
 });
 
@@ -129,7 +138,13 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
         // `afterUpgrade` may resume what `beforeUpgrade` has paused.
         !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
         waitForRotation,
+<<<<<<< Updated upstream
         endsUpgrade && [hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)], completeUpgrade],
+=======
+        endsUpgrade && runAfterUpgrade,
+ step(awaitReturn, holds.length > 0 || context.resumes),
+ endsUpgrade && completeUpgrade,
+>>>>>>> Stashed changes
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseTurn, holds),
     ];

@@ -20,6 +20,7 @@ import type { Component } from "../run/program";
 import type { FoundOutputs } from "../state/outputs";
 import { checkRemoval, type Removal, removalOf } from "./live-removal";
 import type { LiveCheck } from "./live-report";
+import { findStranded, wouldStrand } from "../stages/workloads/volumes";
 
 const CLUSTER_SECONDS = 60;
 
@@ -63,6 +64,8 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
         steps.add({ clusterId, removes: node, runsLast: true });
         if (skipped === undefined) return;
         report.notChecked(subject, skipped);
+        for (const { what } of (await findStranded(connection.kube, node.nodeName)).stranded)
+            report.warn(wouldStrand(what));
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
         await report.drain(connection.kube, drain, { after: [], isTentative: true });
     } finally {

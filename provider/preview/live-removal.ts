@@ -1,13 +1,12 @@
 /** The live check of a removal. */
 import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
-import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { isRefusal } from "../decide/plans/refusal";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
-import { type DryRun, withDryRun } from "../operations/dry-run";
+import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
-import { findPinnedAddress } from "../stages/checks/pinned-address";
 import type { FoundOutputs } from "../state/outputs";
 import { withoutWaiting } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
@@ -40,7 +39,7 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
             joined = [...earlier.joined, ...pendingJoins(removal, cluster)];
             return clusterAfter(cluster, { removed: earlier.removed, joined });
         },
-        use: async ({ known, facts: { host, nodeName, peerAddress } }, { isAlone, cluster: { kube, config } }) => {
+        use: async ({ known, checksOf, facts: { host, nodeName } }, { isAlone, cluster: { kube } }) => {
             if (known?.owner !== inputs.owner) return false;
             const plan = known.remove;
             const circumstances = {
@@ -54,10 +53,12 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
                 report.notChecked(subject, `it depends on the join of ${shortList(joined)}`);
             else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
-            else report.found(describeRemoval(subject, plan));
-            const leavesEtcd = plan.kind === "remove" && plan.member !== undefined;
-            const pinned = leavesEtcd ? await findPinnedAddress({ kube, config }, inputs.host, peerAddress) : undefined;
-            if (pinned !== undefined) report.warn(pinned);
+            else if (plan.kind === "leave-alone") report.found(`${subject} changes nothing: ${plan.why}`);
+            else {
+                const description = [`${subject} is permitted`, ...plan.notes].join("; ");
+
+                report.checked({ subject, host: inputs.host, description }, await checksOf(plan), circumstances);
+            }
             const drains = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             if (drains) await report.drain(kube, { nodeName, settings: removal.drain, isRemoval: true }, circumstances);
             return true;
@@ -72,12 +73,4 @@ function pendingJoins({ component, inputs, runsLast }: Removal, cluster: Cluster
     return component.hosts
         .filter(({ host }) => !recorded.some((node) => node.host === host))
         .map(({ key, host }) => host ?? key);
-}
-
-function describeRemoval(
-    subject: string,
-    plan: Exclude<NonNullable<DryRun["known"]>["remove"], Refusal | { kind: "end-cluster" }>,
-): string {
-    if (plan.kind === "leave-alone") return `${subject} changes nothing: ${plan.why}`;
-    return [`${subject} is permitted`, ...plan.notes].join("; ");
 }

@@ -9,8 +9,10 @@ import { type Refusal, refusedBy } from "../decide/plans/refusal";
 import type { DrainInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
-import { forecastDrain } from "../stages/node/drain-forecast";
+import { forecastHolds } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";
+import { findStranded } from "../stages/workloads/volumes";
+import { qualifiedName } from "../model/workloads";
 
 /** The check of one change. */
 export interface LiveCheck {
@@ -101,12 +103,11 @@ export class Report {
         { nodeName, settings, isRemoval }: PlannedDrain,
         circumstances: Circumstances,
     ): Promise<void> {
-        const { holds, localVolumes } = await forecastDrain(kube, nodeName, settings);
-        const pods = shortList(localVolumes);
-        if (localVolumes.length > 0 && isRemoval)
-            this.warn(`pods with local volumes cannot move from Node ${nodeName} to another Node: ${pods}`);
-        else if (localVolumes.length > 0)
-            this.found(`pods with local volumes are down until Node ${nodeName} returns: ${pods}`);
+        const holds = await forecastHolds(kube, nodeName, settings);
+        const { stranded } = isRemoval ? { stranded: [] } : await findStranded(kube, nodeName);
+        const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
+        if (pods.length > 0)
+            this.found(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
         for (const hold of settings?.enabled === false ? [] : holds) {
             const what = `the drain of Node ${nodeName} would be held: ${hold.what}`;
             const after = settings?.deleteBlockedPodsAfter;
@@ -122,6 +123,9 @@ const BUDGET_ADVICE =
 
 function afterTimeout(settings: DrainInputs | undefined): string {
     if (settings === undefined) return "";
-    const outcome = settings.onFailure === "fail" ? "the operation fails" : "the pods are stopped anyway";
+    const outcome =
+        settings.onFailure === "fail"
+            ? "the operation fails"
+            : "the pods are stopped anyway, by default unless they have local data";
     return `; after ${settings.timeout} s ${outcome}`;
 }

@@ -91,6 +91,13 @@ export class InFlight {
             .map(([node]) => nameOf(node));
     }
 
+    /** Names of the workers, or of the controllers, that are being removed. */
+    removalsOfKind({ role }: NodeInputs, clusterId: string | undefined): string[] {
+        return this.removalsIn(clusterId)
+            .filter((node) => isController(node) === (role !== "worker"))
+            .map(nameOf);
+    }
+
     isLeaving(host: string): boolean {
         return this.controllers("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }

@@ -1,6 +1,6 @@
 import { defined } from "../basics/defined";
 import { ACCEPT_DEGRADED } from "../model/health";
-import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
+import type { Connection, ControllerAddress, DrainInputs, NodeInputs, NodeKind } from "../model/inputs";
 import { normalAddress, shareAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE } from "../model/intent";
 import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
@@ -88,6 +88,15 @@ export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
     };
+}
+
+/** Stored `drain` settings with the limits and permissions that the program specifies now. `isOwn`: for this very resource. */
+export function currentDrain(stored: DrainInputs, now: Bag | undefined, isOwn: boolean): DrainInputs {
+    const { deleteLocalData: _, ...withoutPermission } = stored;
+    return ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"].reduce<DrainInputs>(
+        (drain, name) => ({ ...drain, ...known(now, name) }),
+        isOwn && now !== undefined ? withoutPermission : stored,
+    );
 }
 
 function known(settings: unknown, name: string): Bag | undefined {

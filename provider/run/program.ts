@@ -59,6 +59,8 @@ interface Checked {
     /** From the stored inputs, which follow a change of resource options even without an update. */
     readonly storedLifecycle: Lifecycle | undefined;
     readonly hasDefaultLimit: boolean;
+    /** `drain` without defaults. */
+    readonly drain: Bag;
 }
 
 /**
@@ -78,14 +80,16 @@ export class Program {
 
     /** `given`: as the program wrote them. `inputs`: checked, with defaults. */
     checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): void {
-        const { owner, host, cluster, lifecycle } = inputs;
+        const { owner, host, cluster, lifecycle, role, startupTaints } = inputs;
         if (typeof owner !== "string") return;
         const intent = bagOf(given["intent"]);
         this.declare(intent);
         const entry = this.entryFor(kind, owner, isBag(given["intent"]));
         const storedLifecycle = "owner" in olds ? lifecycleIn(olds["lifecycle"]) : undefined;
         const hasDefaultLimit = isMissing(bagOf(given["cluster"])["maxControllers"]);
-        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit };
+        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit, drain: bagOf(given["drain"]) };
+        entry.hasKubelet = role !== "controller";
+        entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
         entry.component = lifecycleIn(lifecycle).component;
         if (entry.progress === "declared") entry.progress = "pending";
         if (typeof host === "string" && !holdsUnknown(host)) entry.host = host;
@@ -151,7 +155,11 @@ export class Program {
         // A later diff is the refresh of a predecessor that awaits its delete.
         if (entry.storedToken !== undefined) return;
         this.noteFormerOwner(entry, olds["owner"]);
-        Object.assign(entry, { storedToken: token, clusterId }, !isReplaced && { machineId });
+        Object.assign(
+            entry,
+            { storedToken: token, clusterId, isReplacement: isReplaced },
+            !isReplaced && { machineId },
+        );
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
@@ -231,6 +239,24 @@ export class Program {
     droppedBy(node: NodeOutputs): Component | undefined {
         if (this.own(node)?.isDeclared === true) return undefined;
         return formerComponent(node, [...this.components.values()], () => shareAddress([node.host], this.hosts()));
+    }
+
+    /** The `drain` settings that the program specifies for a stored node's resource, or else for its component. Undefined if it has neither. */
+    explicitDrain(node: NodeOutputs): Bag | undefined {
+        const component = this.droppedBy(node);
+        return this.declared(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
+    }
+
+    /**
+     * The current hooks of a stored node's component. The hooks of a single host are left out, because they may name the successor's
+     * machine. So is `beforeRemove` for a dropped host, whose stored command may have been a safeguard of its own.
+     */
+    sharedHooks(node: NodeOutputs): Bag {
+        const { checked, component = "" } = this.declared(node) ?? {};
+        const hooks = bagOf((this.components.get(component) ?? this.droppedBy(node))?.settings["hooks"]);
+        const isShared = ([hook, commands]: [string, unknown]): boolean =>
+            checked ? isDeepStrictEqual(bagOf(checked.inputs["hooks"])[hook], commands) : hook !== "beforeRemove";
+        return Object.fromEntries(Object.entries(hooks).filter(isShared));
     }
 
     /** The engine deletes a replaced node either before it starts the successor's create, or at the end of this or a later run. */

@@ -4,7 +4,7 @@ import type { Bag } from "../model/bag";
 import { FailureLog } from "./failures";
 import { InFlight } from "./in-flight";
 import { controllersIn, KnownControllers } from "./known-controllers";
-import { namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
+import { currentDrain, namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
 import { namedBy, Program } from "./program";
 import { SilentHosts } from "../model/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
@@ -61,6 +61,7 @@ export class Run {
             component ?? this.program.componentOf({ ...node, owner }) ?? {};
         const inputs: NodeInputs = {
             ...current,
+            drain: currentDrain(current.drain, this.program.explicitDrain(node), component === undefined),
             cluster: { ...current.cluster, minControllers },
             // Another controller is the last one if the first was dead.
             ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
 import { beginChange } from "../basics/cancel-scope";
-import type { Deadline } from "../basics/deadline";
+import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
 import { CommandError, TimeoutError } from "../basics/errors";
 import { counted } from "../basics/text";
@@ -24,8 +25,9 @@ const BUSY_INTERVAL = 2000;
 
 const SAME_AGAIN = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
 const FROM_STATE =
-    "The hook is read from the state: to change or delete it, run `pulumi up` with the resource in the program, then remove the node " +
+    "The hook is read from the state: to change or delete it, run `pulumi up` with this host in the program, then remove the node " +
     "again.";
+const IN_COMPONENT = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 
 /** Before the first change of a join. */
 export const runBeforeAdd = onlyWhere(
@@ -81,7 +83,7 @@ export const runAfterUpgrade = onlyWhere(
 export const runBeforeStop = onlyWhere(
     (machine: Machine) => names("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
     milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "beforeStop", "k0s was not stopped.", deadline),
+        run(machine, "beforeStop", `k0s was not stopped. ${machine.currentHooks ? FROM_STATE : SAME_AGAIN}`, deadline),
     ),
 );
 
@@ -101,9 +103,23 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
 
-function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
+async function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
     const described = { stage: `running ${hook}`, input: `hooks.${hook}`, limit: "timeouts.hook", advice };
-    return runCommands(machine, machine.inputs.hooks[hook] ?? [], described, deadline);
+    const [stored = [], current] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];
+    try {
+        return await runCommands(machine, stored, described, deadline);
+    } catch (error) {
+        if (!(error instanceof CommandError) || current === undefined) throw error;
+        if (isDeepStrictEqual(current, stored)) throw error.advising(IN_COMPONENT);
+        machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
+        const again = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
+        return runCommands(
+            { ...machine, hasSecretCommands: undefined },
+            current,
+            { ...described, advice: SAME_AGAIN },
+            again,
+        );
+    }
 }
 
 /** How errors refer to a list of commands. */

@@ -5,13 +5,14 @@ import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { NodeHealth } from "../model/health";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
-import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStart } from "../model/kubelet-start";
 import type { MaintenanceRecord } from "../model/maintenance";
 import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
+import type { Handover } from "../model/handover";
 
 /** What a pipeline works with: one node, one cluster, the lock that is held, and the facts the decision was made on. */
 export interface Operation {
@@ -50,6 +51,10 @@ export interface Operation {
     readonly accepted?: readonly string[];
     /** Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a delete. */
     readonly hasSecretCommands?: boolean | undefined;
+    /** Set for a delete. */
+    readonly handover?: Handover | undefined;
+    /** Set for a delete, which runs the stored hooks: those of the program that may replace one that fails. */
+    readonly currentHooks?: Partial<HookInputs> | undefined;
 }
 
 /** What has happened so far. */
@@ -82,6 +87,12 @@ export interface Progress {
     /** The result of the latest proof. */
     health?: NodeHealth;
     kubeletStart?: KubeletStart;
+    /** When a successor last passed its checks, on the clock of `performance.now()`. */
+    successorProvenAt?: number;
+    /** The claims whose volumes the removal gives up. */
+    lostClaims?: readonly string[];
+    /** The removal has failed and was undone completely. */
+    isBackInService?: true;
     /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }
@@ -109,7 +120,7 @@ export interface HostOperation extends Operation {
 /** What of an operation is about its machine alone, also where there is no cluster any more. */
 export interface Machine extends Pick<
     HostOperation,
-    "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts" | "hasSecretCommands"
+    "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts" | "hasSecretCommands" | "currentHooks"
 > {
     /** No other controller remains, so this host may hold the only encryption key for the cluster's backups. */
     readonly isLastController?: boolean;

@@ -29,6 +29,19 @@ export const recordRemoval = stage(
         write(operation, { host, record }, deadline),
 );
 
+/** For a removal that was undone. The record of any other unfinished operation is restored. */
+export const withdrawRemoval = stage(
+    RECORDING,
+    COMMAND_SECONDS,
+    async ({ held, progress }: Operation, host: HostOperation | undefined, deadline: Deadline) => {
+        const earlier = host && markerOf(host.hostFacts)?.operation;
+        if (host !== undefined) await markHost(host, earlier?.kind === "remove" ? undefined : earlier, deadline);
+        await held.withdraw();
+        progress.isBackInService = true;
+    },
+    { belongsTogether: true },
+);
+
 /** The host's record says besides what its k0s may have been given; the lock's does not: settings may hold secrets. */
 export const recordReinstall = stage(
     RECORDING,

@@ -4,12 +4,13 @@ import { EngineGoneError } from "../../provider/basics/engine";
 import { RefusedError, TimeoutError } from "../../provider/basics/errors";
 import { HAPPY_WORKER, workerScene } from "./scenes";
 import { addWorker } from "../../provider/pipelines/add-worker";
-import { removeWorker, type WorkerRemoval } from "../../provider/pipelines/remove-worker";
+import { removeWorker } from "../../provider/pipelines/remove-worker";
 import type { Operation } from "../../provider/stages/operation";
 import { blankHost, node } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { type Scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/program";
+import type { Removal } from "../../provider/pipelines/before-remove";
 
 const argv = process.argv;
 afterEach(() => void (process.argv = argv));
@@ -100,7 +101,7 @@ describe("adding a worker", () => {
 });
 
 describe("removing a worker", () => {
-    const remove = (world: Scene, change: Partial<WorkerRemoval> = {}): Promise<void> =>
+    const remove = (world: Scene, change: Partial<Removal> = {}): Promise<void> =>
         removeWorker(world.operation, { steps: HAPPY_WORKER, node: node("w1"), host: world.operation, ...change });
 
     it("records, drains while the kubelet lives, stops, deletes the Node, and resets last", async () => {

@@ -35,7 +35,7 @@ describe("the live preview of a replacement", () => {
         addDatabase(scene.sim, "w1", 2);
         const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
-        assert.match(output, /^w1: warning: pods with local volumes .*: shop\/db-0 \(disk\)$/m);
+        assert.match(output, /^w1: warning: a removal would strand data: volume disk .*pod shop\/db-0/m);
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
     });
 

@@ -26,6 +26,7 @@ import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
 import { SystemClient } from "./system";
 import { KubeTransport } from "./transport";
+import { WorkloadClient } from "./workloads";
 
 const NODES = "/api/v1/nodes";
 const PODS = "/api/v1/pods";
@@ -81,12 +82,14 @@ class KubeClient implements Kube {
     readonly mke: MkeClient;
     readonly storage: StorageClient;
     readonly system: SystemClient;
+    readonly workloads: WorkloadClient;
     readonly certificates: CertificateClient;
 
     constructor(private readonly transport: KubeTransport) {
         this.calls = new Calls(transport);
         this.mke = new MkeClient(this.calls);
         this.storage = new StorageClient(this.calls);
+        this.workloads = new WorkloadClient(this.calls);
         this.system = new SystemClient(this.calls);
         this.certificates = new CertificateClient(this.calls, transport.address);
     }

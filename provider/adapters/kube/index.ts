@@ -4,6 +4,7 @@ import type { MkeConfigObject, MkeReleaseObject, PatchOperation, PlanObject, Wor
 import type { Requirement } from "../../model/selector";
 import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
+import type { Owner, PersistentVolume, ScalableObject, WorkloadPod } from "../../model/workloads";
 
 /** The Kubernetes API of one controller, by its admin certificate through SSH. It does and never decides. */
 export interface Kube {
@@ -44,6 +45,7 @@ export interface Kube {
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
     readonly system: KubeSystem;
+    readonly workloads: KubeWorkloads;
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
     dynamicConfig(): Promise<unknown>;
@@ -94,14 +96,15 @@ export interface KubeStorage {
     /** Name of the PersistentVolume bound to a claim; undefined if the claim is missing or unbound. */
     volumeOfClaim(namespace: string, claim: string): Promise<string | undefined>;
     volume(name: string): Promise<PersistentVolume | undefined>;
+    volumes(): Promise<readonly PersistentVolume[]>;
 }
 
-export interface PersistentVolume {
-    readonly name: string;
-    /** Its source is `local` or `hostPath`. */
-    readonly isHostPath: boolean;
-    /** Required node affinity: a Node must meet all requirements of one term. */
-    readonly nodeTerms: readonly (readonly Requirement[])[];
+/** Read-only. */
+export interface KubeWorkloads {
+    podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
+    podsIn(namespace: string, selector: readonly Requirement[]): Promise<readonly WorkloadPod[]>;
+    /** Undefined if the object does not exist, or is of another kind. */
+    scalable(owner: Owner): Promise<ScalableObject | undefined>;
 }
 
 export interface DisruptionBudget {

@@ -1,7 +1,8 @@
 import { requirementsOf } from "./budgets";
 import type { Calls, CustomKind } from "./calls";
 import { Fields } from "./fields";
-import type { KubeStorage, PersistentVolume, VolumeAttachment } from "./index";
+import type { KubeStorage, VolumeAttachment } from "./index";
+import type { PersistentVolume } from "../../model/workloads";
 
 const ATTACHMENTS: CustomKind = { group: "storage.k8s.io", version: "v1", plural: "volumeattachments" };
 
@@ -21,6 +22,10 @@ export class StorageClient implements KubeStorage {
         return claim?.spec?.volumeName;
     }
 
+    volumes(): Promise<readonly PersistentVolume[]> {
+        return this.calls.listAt("/api/v1/persistentvolumes", parseVolume);
+    }
+
     volume(name: string): Promise<PersistentVolume | undefined> {
         const path = `/api/v1/persistentvolumes/${encodeURIComponent(name)}`;
         return this.calls.find(async ({ get }) => parseVolume(JSON.parse(await get(path))));
@@ -30,10 +35,13 @@ export class StorageClient implements KubeStorage {
 function parseVolume(json: unknown): PersistentVolume {
     const volume = Fields.of(json);
     const spec = volume.inner("spec");
+    const claim = spec.inner("claimRef");
+    const isBound = spec.has("claimRef") && volume.inner("status").text("phase") === "Bound";
     return {
         name: volume.inner("metadata").needed("name"),
         isHostPath: spec.has("local") || spec.has("hostPath"),
         nodeTerms: spec.inner("nodeAffinity").inner("required").list("nodeSelectorTerms").map(requirementsOf),
+        ...(isBound && { claim: `${claim.needed("namespace")}/${claim.needed("name")}` }),
     };
 }
 

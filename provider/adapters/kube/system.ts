@@ -98,7 +98,7 @@ function restartOf(container: Fields): { readonly at: number; readonly crashedAf
     return [{ at: Date.parse(startedAt), crashedAfter: duration >= 0 ? duration : Infinity }];
 }
 
-function faultOf(pod: string, status: Fields): PodFault | undefined {
+export function faultOf(pod: string, status: Fields): PodFault | undefined {
     for (const container of [...status.list("initContainerStatuses"), ...status.list("containerStatuses")]) {
         const state = container.inner("state");
         const waiting = state.inner("waiting");

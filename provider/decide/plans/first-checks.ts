@@ -4,8 +4,6 @@ import type { Departures } from "../../model/manifest";
 import type { Versions } from "../host/component-versions";
 import { adviceAmong, clusterProblems, type Exempt, topicAmong, withNodeTolerance } from "../state/cluster-health";
 import { exemptDeparting } from "../state/departing";
-import { exemptFromHealth, finishedLeave } from "./finish-removal";
-import type { RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 
@@ -13,15 +11,6 @@ import { checkGuards } from "./guards";
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "mkeConfig"> {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     readonly departures?: Departures;
-}
-
-/** What the first stages of a removal would refuse now. They wait for transient states, so those refuse nothing here. */
-export function refuseToBeginRemoval(plan: RemovePlan, checked: Checked): Refusal | undefined {
-    const { cluster, nodeName, inputs } = checked;
-    const versions = refuseVersions(checked);
-    const isQuiet = kindOf(inputs.role) === "worker" || finishedLeave(undefined, inputs, plan) !== undefined;
-    if (versions !== undefined || isQuiet) return versions;
-    return refuseUnstable(checked, exemptFromHealth(cluster, nodeName, plan.member));
 }
 
 /** Nothing else starts while versions move, repairs included. */

@@ -1,38 +1,24 @@
 /** Rules that judge a delete by the rest of its run. In a run that declares nothing, such as `destroy`, only a failure counts. */
 import { defined } from "../../basics/defined";
-import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
-import { unprovenChecks } from "../../model/health";
+import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { OWNER_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION } from "../host/names";
 import { isServing } from "../state/dead";
 import { droppedAmong } from "../state/departing";
 import { belongingTo, notJoined, type Surroundings } from "../state/joined";
-import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { isOtherMachine } from "../state/identity";
 import { shortList } from "../../basics/text";
 import { shareAddress } from "../../model/addresses";
-import { kindOf, type Role } from "../../model/inputs";
+import { kindOf } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode, Failure } from "../../model/manifest";
 import { partsOf, urnOf } from "../../model/owner";
 import { END_DELIBERATELY } from "../../model/refusals";
 import { type Refusal, refuse } from "./refusal";
-
-/** A stored node that the engine deletes, and the current program. */
-export interface DeleteInRun {
-    readonly node: DepartingNode & { readonly role: Role; readonly clusterId?: string | undefined };
-    /** The controllers in its stored inputs. */
-    readonly controllers: readonly string[];
-    readonly declared: readonly DeclaredNode[];
-    readonly failures: readonly Failure[];
-    /** The declared resource that replaces the node. */
-    readonly successor: DeclaredNode | undefined;
-    /** The delete precedes the create of the node's own successor. */
-    readonly isDeletedFirst: boolean;
-    /** The declared component that the node belonged to. */
-    readonly component: string | undefined;
-}
+import { unfinishedWork } from "../../model/turn";
+import { namedSuccessors, nodeOf } from "../workloads/successors";
+import type { DeleteInRun } from "../../model/handover";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
@@ -121,6 +107,7 @@ function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undef
     return (
         refuseWithoutSuccessor(run, surroundings) ??
         refuseAfterFailure(run.failures, surroundings) ??
+        refuseBesideDrained(run, cluster) ??
         refuseDoomedEnd(run, cluster)
     );
 }
@@ -158,25 +145,23 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
     );
 }
 
-/**
- * The Nodes that may have to take over from a healthy node, and whose joins left checks open: its own successor, or else any declared
- * node of its kind that runs.
- */
-export function unprovenSuccessors(
-    { node, declared, successor, isDeletedFirst }: DeleteInRun,
-    cluster: ClusterFacts,
-): NodeObject[] {
-    if (!isServing(node, cluster)) return [];
-    const own = isDeletedFirst ? undefined : successor;
-    const candidates = own === undefined ? declared.filter(({ kind }) => kind === kindOf(node.role)) : [own];
-    return cluster.nodes
-        .filter((one) => one.name !== node.nodeName && unprovenChecks(one).length > 0)
-        .filter((one) => own !== undefined || hasWorkingKubelet(one))
-        .filter(({ annotations, machineId }) =>
-            candidates.some(
-                (one) => one.owner === annotations[OWNER_ANNOTATION] && (one.machineId ?? machineId) === machineId,
-            ),
-        );
+/** A killed replacement was reverted without a refresh, so Pulumi has not told the provider about the old node that it had drained. */
+function refuseBesideDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
+    const drained = nodes.filter(
+        (one) =>
+            one.name !== node.nodeName &&
+            one.ready &&
+            one.unschedulable &&
+            CORDON_ANNOTATION in one.annotations &&
+            unfinishedWork(one).length === 0 &&
+            namedSuccessors(one).length > 0,
+    );
+    const kept = declared.flatMap((one) => (one.progress === "joined" ? (nodeOf(one, drained)?.name ?? []) : []));
+    if (kept.length === 0) return undefined;
+    return guard(
+        `it stays in the cluster, because an interrupted removal has left ${shortList(kept)} cordoned`,
+        "Run `pulumi up --refresh`, which returns that node to service first.",
+    );
 }
 
 /** If the program drops every controller but the last one could not leave, the first is refused already (safety.md 24). */

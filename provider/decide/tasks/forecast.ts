@@ -1,8 +1,8 @@
 import { kindOf } from "../../model/inputs";
-import { type Checked, refuseToBeginRemoval, refuseVersions } from "../plans/first-checks";
+import { type Checked, refuseVersions } from "../plans/first-checks";
 import { hasScheduledWork } from "../plans/plan-turn";
 import { disrupts } from "../plans/sequence";
-import { type Succession, withoutNodes } from "../plans/predecessors";
+import type { Succession } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
 import { asAdopted } from "../state/as-adopted";
@@ -71,7 +71,7 @@ function asOwner(facts: Facts, token: string): Pick<OfOwner, "facts" | "owner"> 
     return { facts: { ...facts, state, ...adopted }, owner: undefined };
 }
 
-/** Applies those of each pipeline's first checks that need only facts. A join has its own list. */
+/** Applies those of each pipeline's first checks that need only facts. Joins and removals have their own lists. */
 export function afterFirstChecks(
     { create, known, lookAgain }: Forecast,
     checked: Checked & Pick<Facts, "inputs">,
@@ -80,19 +80,15 @@ export function afterFirstChecks(
         isRefusal(plan) || isJoin(plan) ? plan : (refuseVersions(checked) ?? plan);
     const beginUpdate = (plan: OfOwner["update"]): OfOwner["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
-        const cluster = withoutNodes(checked.cluster, plan.removeFirst ?? []);
-        if (plan.kind === "rebuild") return refuseToBeginRemoval(plan.removal, { ...checked, cluster }) ?? plan;
         if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersions(checked) ?? plan;
         const renamed = disrupts(plan.sequence, "restart")
             ? refuseRenamingRestart(plan.host, checked.nodeName)
             : undefined;
         return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
     };
-    const beginRemoval = (plan: OfOwner["remove"]): OfOwner["remove"] =>
-        plan.kind === "remove" ? (refuseToBeginRemoval(plan, checked) ?? plan) : plan;
     return {
         lookAgain,
         create: beginAdd(create),
-        known: known && { ...known, update: beginUpdate(known.update), remove: beginRemoval(known.remove) },
+        known: known && { ...known, update: beginUpdate(known.update) },
     };
 }

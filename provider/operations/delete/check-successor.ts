@@ -30,13 +30,25 @@ import { hostOperationOf } from "../reconcile/operation";
 import { CLUSTER_SECONDS } from "../reconcile/probe-host";
 import { withReplacedHosts } from "../reconcile/probe-others";
 import { successionOf } from "../reconcile/remove-dead";
-import { candidatesFor, newNode, type Node, type Session, withSession } from "../reconcile/session";
+import { candidatesFor, newNode, type Node, type Session, type StoredNode, withSession } from "../reconcile/session";
 import { isUnreachable, probeBriefly } from "../reconcile/target";
+import { isAwaited } from "../../decide/workloads/recovery";
+import { evictablePods } from "../../stages/workloads/recovery";
 
 /** Asks only the cluster. If it cannot be asked, the node counts as serving, and the removal reports why. */
 export async function servesNow(node: Node): Promise<boolean> {
     const cluster = await optional(withSession(node, clusterOf));
     return cluster === undefined || isServing(node.state, cluster);
+}
+
+/** True unless the cluster shows that the node's drain would evict no workload. */
+export async function runsWorkloadsNow(node: StoredNode): Promise<boolean> {
+    const { inputs, state } = node;
+    if (!inputs.drain.enabled) return false;
+    const pods = await optional(
+        withSession(node, ({ cluster }) => evictablePods(cluster.kube, state.nodeName, inputs.drain)),
+    );
+    return pods?.some(isAwaited) ?? true;
 }
 
 export interface Replacement {

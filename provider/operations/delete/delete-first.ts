@@ -10,7 +10,7 @@ import type { NodeOutputs } from "../../state/outputs";
 import { gatherSharedFacts } from "../reconcile/facts";
 import { newNode, withSession } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import { checkSuccessor, servesNow } from "./check-successor";
+import { checkSuccessor, runsWorkloadsNow, servesNow } from "./check-successor";
 import { deleteInRun } from "./delete-in-run";
 
 /**
@@ -39,15 +39,18 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
     if (given === undefined) return undefined;
     const successor = run.program.withRoomToReplace(withLogins(given as unknown as GivenInputs));
     return run.turns.checkOnce(successor, async () => {
-        const serves = await servesNow(newNode(run, run.removalInputs(old), old));
+        const node = newNode(run, run.removalInputs(old), old);
+        const serves = await servesNow(node);
         await checkSuccessor(run, old, successor, serves);
         // A broken node does not wait: the healthy nodes ahead of it may be waiting for its removal.
-        const limit = serves ? limitFor(run, successor) : undefined;
+        const limit = serves
+            ? (limitFor(run, successor) ?? ((await runsWorkloadsNow(node)) ? 1 : undefined))
+            : undefined;
         return { ...successor, clusterId: old.clusterId, limit, log: logOf(successor) };
     });
 }
 
-/** Undefined for a worker without `maxUnavailable`. */
+/** Undefined for a worker without `maxUnavailable`. Those go one at a time only if they run workloads. */
 function limitFor({ program }: Run, node: NodeInputs): number | undefined {
     const { role, pool } = node;
     if (role !== "worker") return 1;

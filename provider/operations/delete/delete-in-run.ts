@@ -1,4 +1,4 @@
-import type { DeleteInRun } from "../../decide/plans/run-guards";
+import type { DeleteInRun } from "../../model/handover";
 import { keyIn } from "../../model/intent";
 import type { Run } from "../../run/run";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";

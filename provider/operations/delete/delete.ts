@@ -5,8 +5,7 @@ import { optional } from "../../basics/optional";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
-import { checkRunGuards, refuseEndOfCluster, unprovenSuccessors } from "../../decide/plans/run-guards";
-import { tracesOf } from "../../decide/state/dead";
+import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
 import { type Facts, withoutDead } from "../../decide/tasks/facts";
 import {
     blockersOf,
@@ -15,19 +14,17 @@ import {
     isHealthyMember,
     isLastController,
 } from "../../decide/tasks/remove";
-import { shareAddress } from "../../model/addresses";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { endCluster } from "../../pipelines/end-cluster";
-import { namedDegraded, withLogin } from "../../run/permissions";
+import { withLogin } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
 import { siblingConnection } from "../../run/sibling-connection";
 import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
-import { proveSuccessors } from "../../stages/health/successors";
 import { skippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
-import { hostOperationOf, operationOf } from "../reconcile/operation";
+import { hostOperationOf } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
@@ -36,6 +33,7 @@ import type { Round, Task } from "../reconcile/task";
 import { removedAfterEnd, resetAlone, wasErasedAtEnd, withStateDeleteAdvice } from "./after-end";
 import { beforeSuccessor } from "./delete-first";
 import { deleteInRun } from "./delete-in-run";
+import { awaitUnfinishedHandovers, handoverOf } from "./handover";
 
 /** A failed delete cannot store anything, so the state still shows a healthy node. */
 const KEEPING_NEEDS_REFRESH =
@@ -64,7 +62,10 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
     const mayHang = run.program.deletedFirst(state) !== undefined && !run.isCancelled;
     const hasChanged = progress.hostChanged || (progress.begun && !(error instanceof RefusedError));
-    const advice = [...(hasChanged ? [KEEPING_NEEDS_REFRESH] : []), ...(mayHang ? [ENGINE_MAY_HANG] : [])];
+    const advice = [
+        ...(hasChanged && progress.isBackInService !== true ? [KEEPING_NEEDS_REFRESH] : []),
+        ...(mayHang ? [ENGINE_MAY_HANG] : []),
+    ];
     return advice.length === 0 ? error : error.advising(advice.join(" "));
 }
 
@@ -90,10 +91,11 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             node.blockedBy = blockersOf(facts);
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : guardDelete(node, facts));
         },
-        prepare: (round) => requireSuccessors(node, round),
+        prepare: awaitUnfinishedHandovers,
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
-            await removeNode({ ...round, plan });
+            const handover = handoverOf(run, state, round.facts, plan);
+            await removeNode({ ...round, plan }, { handover, currentHooks: run.program.sharedHooks(state) });
             if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
         },
         abandon: (refusal) => {
@@ -134,16 +136,6 @@ function droppingComponent({ run, state, inputs }: NodeToDelete): Component | un
     const isDestroy = run.program.nodes().length === 0;
     if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
-}
-
-async function requireSuccessors({ run, state }: NodeToDelete, round: Round): Promise<void> {
-    const { cluster, host } = round.facts;
-    const { node } = tracesOf(state, cluster);
-    const successors = unprovenSuccessors(deleteInRun(run, state), cluster).filter(
-        ({ name, addresses }) => !shareAddress(namedDegraded(), [name, ...addresses]),
-    );
-    if (node === undefined || successors.length === 0) return;
-    await proveSuccessors({ ...operationOf(round), target: host && round.session.target }, node, successors);
 }
 
 function guardDelete({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {

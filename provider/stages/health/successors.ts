@@ -1,106 +1,178 @@
-/** A healthy node is erased only once its successors can do what it does (safety.md 31). */
-import type { HostView } from "../../adapters/host";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+/** A healthy node is erased only once a successor can do what it does (safety.md 31). */
+import { Deadline, type Look, waitFor } from "../../basics/deadline";
 import { RefusedError, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
+import { Queues } from "../../basics/queue";
 import { shortList } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { notPassed, reasonsIn, regressions } from "../../decide/state/health";
+import { describeFault } from "../../decide/state/system-pods";
+import { nodeOf, openness, succeededBy } from "../../decide/workloads/successors";
+import { shareAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
-import {
-    CHECK,
-    filterHealth,
-    type NodeHealth,
-    OUTBOUND_CHECK,
-    overrideAdvice,
-    PASSED,
-    POD_CHECK,
-    UNPROVEN_ANNOTATION,
-    unprovenChecks,
-} from "../../model/health";
+import { type Successor, SUCCESSOR_ANNOTATION } from "../../model/handover";
+import { allPassed, CHECK, filterHealth, type NodeHealth, PASSED, POD_CHECK } from "../../model/health";
+import { nodeNamed } from "../../model/named";
+import { partsOf } from "../../model/owner";
 import { redactedLine } from "../../model/secrets";
-import type { PodWait } from "../node/node-host";
 import type { Operation } from "../operation";
-import { stage } from "../stage";
+import { nothingToDo, stage } from "../stage";
+import { shortHash } from "../workloads/notes";
+import { overrideCommand } from "../workloads/overrides";
 import { measureNetwork, readSystemFacts, reportedHealth } from "./measure";
 import type { Observed } from "./traffic";
+import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
 
 const STAGE = "checking the new nodes";
+/** Milliseconds for which a result counts as fresh, so that a removal with nothing to drain starts only one probe pod. */
+const FRESH_FOR = 5000;
+/** Milliseconds to wait in the second check, while the old node is out of service. */
+const RECHECK_TIMEOUT = 60_000;
 
-/** A join does not require every check. For example, the cloud controller that initializes a Node may be installed afterwards. */
-export async function noteUnproven({ cluster, nodeName }: Observed, health: NodeHealth): Promise<void> {
-    const checks = unprovenIn(health);
-    if (checks.length > 0) await cluster.kube.annotateNode(nodeName, { [UNPROVEN_ANNOTATION]: checks.join(",") });
+/** A probe deletes all probe pods of its Node, so the removals that share a successor take turns. */
+const probes = new Queues();
+
+type Leaving = Operation & Pick<Observed, "target">;
+
+/**
+ * At the end of a join. If the program swaps the pool `blue` for `green`, only this run can tell that from a shrink: a retry finds
+ * `green` in the state already. So the dropped Nodes record that they have a successor.
+ */
+export async function markSucceeded({ cluster, clusterFacts, departures, inputs, kind }: Operation): Promise<void> {
+    const { declared } = departures();
+    const own = declared.find((one) => one.kind === kind && one.owner === inputs.owner);
+    if (own === undefined) return;
+    const key = SUCCESSOR_ANNOTATION + shortHash(own.component ?? "");
+    for (const { nodeName } of succeededBy(own, clusterFacts, departures())) {
+        const node = await cluster.kube.node(nodeName);
+        if (node !== undefined && !declared.some(({ owner }) => owner === node.annotations[key]))
+            await cluster.kube.annotateNode(nodeName, { [key]: own.owner });
+    }
 }
 
-/** Outbound checks are named after their destinations, so they cannot be compared between nodes. */
-function unprovenIn(health: NodeHealth): string[] {
-    return Object.keys(notPassed(health)).filter((check) => !check.startsWith(OUTBOUND_CHECK));
-}
-
-/** Waits until each successor passes the checks that its join left open and that the leaving node passes. */
+/** Waits until one of the successors passes every check that the leaving node passes. */
 export const proveSuccessors = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
-    async (
-        operation: Operation & Observed,
-        leaving: NodeObject,
-        successors: readonly NodeObject[],
-        deadline: Deadline,
-    ) => {
-        const { cluster, target, hostOf } = operation;
-        const wait = { stage: STAGE, deadline };
-        const before = await measure(operation, leaving, successors.flatMap(unprovenChecks), wait);
-        const witnessOf = (node: NodeObject): HostView | undefined =>
-            node.name === leaving.name ? target : hostOf?.(node);
-        for (const node of successors) {
-            const open = unprovenChecks(node);
-            const required = filterHealth(before, (check, { status }) => status === "ok" && open.includes(check));
-            if (Object.keys(required).length === 0) continue;
-            await untilProven(operation, { cluster, nodeName: node.name, hostOf: witnessOf }, node, required, wait);
-            const rest = open.filter((check) => !(check in required)).join(",");
-            await optional(cluster.kube.annotateNode(node.name, { [UNPROVEN_ANNOTATION]: rest || null }));
+    async (operation: Leaving, successors: readonly Successor[], limit: Deadline) => {
+        const { cluster, inputs, nodeName, progress, accepted = [] } = operation;
+        const { successorProvenAt: provenAt } = progress;
+        if (provenAt !== undefined && performance.now() - provenAt < FRESH_FOR) return nothingToDo("just checked");
+        const wait = { stage: STAGE, deadline: provenAt === undefined ? limit : limit.within(RECHECK_TIMEOUT) };
+        let names: string[] = [];
+        const look = async (): Promise<Look<string>> => {
+            const nodes = await cluster.kube.nodes();
+            const old = nodeNamed(nodes, nodeName);
+            if (old === undefined) return { done: `Node ${nodeName} no longer exists` };
+            const comparison = new Comparison(operation, old);
+            const reasons: string[] = [];
+            names = [];
+            for (const successor of successors) {
+                const node = nodeOf(
+                    successor,
+                    nodes.filter((one) => one !== old),
+                );
+                const name = node?.name ?? successor.host ?? partsOf(successor.owner).name;
+                if (shareAddress(accepted, [name, successor.host ?? name, ...(node?.addresses ?? [])])) {
+                    if (provenAt === undefined)
+                        operation.log.warn(`${name} is accepted as it is, and takes over unchecked`);
+                    return { done: `${name} is accepted` };
+                }
+                const own = node === undefined ? [`${name} has no Node`] : await comparison.deficits(node, successor);
+                if (own.length === 0) return { done: `${name} can take over` };
+                names.push(name);
+                reasons.push(...own);
+            }
+            return { seen: shortList(reasons.map((reason) => redactedLine(reason, inputs))) };
+        };
+        try {
+            const outcome = await waitFor({ ...wait, interval: 2000, maxInterval: 10_000, isReversible: true, look });
+            progress.successorProvenAt = performance.now();
+            return outcome;
+        } catch (error) {
+            throw error instanceof TimeoutError && names.length > 0 ? refusal(operation, names, error) : error;
         }
     },
 );
 
-async function untilProven(
-    operation: Operation,
-    observed: Observed,
-    node: NodeObject,
-    required: NodeHealth,
-    wait: PodWait,
-): Promise<void> {
-    const look = async (): Promise<Look<true>> => {
-        const reasons = reasonsIn(regressions(required, await measure(observed, node, Object.keys(required), wait)));
-        return reasons.length === 0 ? { done: true } : { seen: redactedLine(shortList(reasons), operation.inputs) };
-    };
-    try {
-        await waitFor({ ...wait, interval: 2000, look });
-    } catch (error) {
-        if (!(error instanceof TimeoutError)) throw error;
-        throw new RefusedError({
-            stage: STAGE,
-            host: operation.inputs.host,
-            what: `it stays in the cluster, because the new node ${node.name} cannot do its work yet: ${error.details.what}`,
-            advice: `${unchanged(operation.begunBefore)} Fix ${node.name}, then run \`pulumi up\` again. ${overrideAdvice(node.name)}`,
-            topic: "system-pods",
-        });
-    }
+function refusal(operation: Leaving, names: readonly string[], { details }: TimeoutError): RefusedError {
+    const [list, { begunBefore, progress }] = [shortList(names), operation];
+    return new RefusedError({
+        stage: STAGE,
+        host: operation.inputs.host,
+        what: `it stays in the cluster, because the new ${names.length > 1 ? "nodes" : "node"} ${list} cannot do its work yet: ${details.what}`,
+        advice:
+            `${unchanged(begunBefore || progress.hostChanged)} Fix ${list} and run \`pulumi up --refresh\`, or revert the change. ` +
+            `To accept ${list} regardless, run ${overrideCommand(operation, names)}.`,
+        topic: "system-pods",
+    });
 }
 
-/** Starts a probe pod only if one of the checks needs it. */
-async function measure(
-    observed: Observed,
-    node: NodeObject,
-    checks: readonly string[],
-    wait: PodWait,
-): Promise<NodeHealth> {
-    const reported = reportedHealth(await readSystemFacts(observed.cluster, node));
-    const needsProbe = checks.some((check) => !(check in reported) && !check.startsWith(POD_CHECK));
-    if (!needsProbe) return reported;
-    const network = await measureNetwork(observed, node, wait);
-    // A pod that does not start is no evidence of traffic.
-    const { [CHECK.address]: address = PASSED } = network;
-    return { ...reported, ...(address.status !== "ok" && { [CHECK.inbound]: address }), ...network };
+/** Compares successors with the leaving node, which is measured only if a successor fails a check. */
+class Comparison {
+    private oldNetwork: Promise<NodeHealth> | undefined;
+
+    constructor(
+        private readonly operation: Leaving,
+        private readonly old: NodeObject,
+    ) {}
+
+    /** Why the Node cannot take over; empty if it can. */
+    async deficits(node: NodeObject, successor: Successor): Promise<string[]> {
+        const reported = await this.reportedDeficits(node, successor);
+        if (reported.length > 0) return reported;
+        const network = notPassed(await this.network(node));
+        if (Object.keys(network).length === 0) return [];
+        return reasonsIn(regressions(await (this.oldNetwork ??= this.network(this.old)), network));
+    }
+
+    private async reportedDeficits(node: NodeObject, successor: Successor): Promise<string[]> {
+        const { cluster } = this.operation;
+        const facts = await readSystemFacts(cluster, node);
+        const failed = notPassed({ ...reportedHealth(facts), ...openness(facts.node, successor, false) });
+        if (Object.keys(failed).length === 0) return [];
+        const old = reportedHealth(await readSystemFacts(cluster, this.old));
+        // The taint of our own drain may have removed these pods from the old Node.
+        const evicted =
+            EVICT_TAINT_ANNOTATION in this.old.annotations
+                ? filterHealth(old, (_, { status }) => status === "pending")
+                : {};
+        const required = {
+            ...old,
+            ...allPassed([CHECK.ready, ...Object.keys(evicted)]),
+            ...openness(this.old, successor, true),
+        };
+        const reasons = Object.entries(regressions(required, failed)).map(async ([check, { what = check }]) => {
+            if (!check.startsWith(POD_CHECK)) return what;
+            const daemonSet = check.slice(POD_CHECK.length);
+            const pod = facts.pods.find(({ component }) => component === daemonSet);
+            const why = pod ? pod.fault && describeFault(pod.fault) : await this.schedulerMessage(daemonSet);
+            return why === undefined ? what : `${what} (${why})`;
+        });
+        return Promise.all(reasons);
+    }
+
+    /** `daemonSet`: `namespace/name`, or only the name in kube-system. */
+    private async schedulerMessage(daemonSet: string): Promise<string | undefined> {
+        const [name, namespace = "kube-system"] = daemonSet.split("/").reverse();
+        const pods = await optional(this.operation.cluster.kube.workloads.podsIn(namespace, []));
+        return pods?.find(({ owner, state }) => state === "unschedulable" && owner?.name === name)?.problem;
+    }
+
+    /** The leaving node is a witness for its successors' traffic. */
+    private async network(node: NodeObject): Promise<NodeHealth> {
+        const { cluster, target, hostOf } = this.operation;
+        const observed: Observed = {
+            cluster,
+            nodeName: node.name,
+            hostOf: (peer) => (peer.name === this.old.name ? target : hostOf?.(peer)),
+        };
+        // The probe keeps its own patience: a pod that had no time to start on the old Node would excuse the successor.
+        const measure = (): Promise<NodeHealth> =>
+            measureNetwork(observed, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
+        const health = await probes.run(node.uid, 1, () => undefined, measure);
+        // A pod that does not start is no evidence of traffic.
+        const { [CHECK.address]: address = PASSED } = health;
+        return { ...(address.status !== "ok" && { [CHECK.inbound]: address }), ...health };
+    }
 }

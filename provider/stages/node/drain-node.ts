@@ -1,17 +1,17 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
-import { type MkeError, RefusedError, TimeoutError, withAdvice } from "../../basics/errors";
-import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
-import { withDrainPolicy } from "./drain-policy";
+import { protectHeldData, withDrainPolicy } from "./drain-policy";
 import { Drain } from "./drain-round";
 import { removeEvictTaint } from "./evict-taint";
-import { type Answer, answer, milestone, nothingToDo, type Outcome, stage } from "../stage";
+import { milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { protectsWorkloads } from "../../decide/workloads/outcomes";
 
 const STAGE = "draining";
 const CORDONING = "cordoning";
@@ -74,40 +74,13 @@ export const liftOwnCordon = stage(
         await removeEvictTaint(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
         await held.prove();
-        await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
-    },
-    { retriesApi: true },
-);
-
-/** Takes our own cordon back where the Node works. Answers what becomes of the Node; fails once the lock is lost. */
-export const undoCordon = stage(
-    UNCORDONING,
-    COMMAND_SECONDS,
-    async (operation: Operation) => {
-        await operation.held.prove();
-        const node = await operation.cluster.kube.node(operation.nodeName);
-        await removeEvictTaint(operation, node);
-        if (node?.annotations[CORDON_ANNOTATION] === undefined)
-            return fate("stays cordoned, because another client cordoned it");
-        // Its kubelet is gone, stopped by the removal itself perhaps: nothing would run there.
-        if (!hasWorkingKubelet(node)) return fate("stays cordoned, because it is NotReady");
         await schedulable(operation);
-        return fate("is schedulable again, because the operation stopped there");
     },
-    { belongsTogether: true },
+    { retriesApi: true, belongsTogether: true },
 );
-
-function fate(words: string): Answer<string> {
-    return answer(words, words);
-}
 
 async function schedulable({ cluster, nodeName }: Operation): Promise<void> {
     await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
-}
-
-/** The drain's error with what became of the Node. */
-export function withFate(error: MkeError, fate: string): MkeError {
-    return error instanceof TimeoutError ? withAdvice(error, fate) : error;
 }
 
 export interface DrainConditions {
@@ -125,7 +98,11 @@ export const drainNode = milestone(
     STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
-        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline)),
+        withDrainPolicy(
+            operation,
+            () => evictAll(operation, conditions, deadline),
+            (error) => protectHeldData(operation, error),
+        ),
 );
 
 async function evictAll(operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline): Promise<Outcome> {
@@ -140,6 +117,7 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
         host: nodeName,
         deadline,
         interval: 500,
+        isReversible: protectsWorkloads(operation.handover),
         advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
         look: async () => {
             await prove();

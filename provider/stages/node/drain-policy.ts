@@ -1,15 +1,40 @@
 import { TimeoutError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { protectsWorkloads } from "../../decide/workloads/outcomes";
+import { qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
+import { isWaived, overrideCommand } from "../workloads/overrides";
+import { evictablePods } from "../workloads/recovery";
+import { hasLocalData } from "../workloads/volumes";
 
-/** Applies `drain.onFailure` to a wait that times out. */
-export async function withDrainPolicy({ inputs }: Operation, wait: () => Promise<Outcome>): Promise<Outcome> {
+/** Applies `drain.onFailure` to a wait that times out. `veto` throws if the removal must not continue even so. */
+export async function withDrainPolicy(
+    { inputs }: Operation,
+    wait: () => Promise<Outcome>,
+    veto?: (error: TimeoutError) => Promise<void>,
+): Promise<Outcome> {
     try {
         return await wait();
     } catch (error) {
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
+        await veto?.(error);
         return withWarning(
             `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
         );
     }
+}
+
+/** By default, a pod that could not be evicted stops the removal if it has data on the host: that may be the last storage replica. */
+export async function protectHeldData(operation: Operation, error: TimeoutError): Promise<void> {
+    const { cluster, handover, inputs, nodeName } = operation;
+    if (!protectsWorkloads(handover) || isWaived(operation)) return;
+    const held: string[] = [];
+    for (const pod of await evictablePods(cluster.kube, nodeName, inputs.drain))
+        if (pod.state !== "ended" && (await hasLocalData(cluster.kube, pod))) held.push(qualifiedName(pod));
+    if (held.length === 0) return;
+    throw error.advising(
+        `The node stays, because it holds data of ${shortList(held)}. To erase it regardless, run ${overrideCommand(operation)}.`,
+        "workloads",
+    );
 }

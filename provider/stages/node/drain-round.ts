@@ -100,8 +100,8 @@ export class Drain {
 
     /** A call that failed and may succeed later is a reason like any other: the other pods go on. */
     private async evict(pod: PodObject): Promise<Eviction> {
-        const { gracePeriod, deleteBlockedPodsAfter = Infinity } = this.settings;
-        const grace = gracePeriod < 0 ? undefined : gracePeriod;
+        const { deleteBlockedPodsAfter = Infinity } = this.settings;
+        const grace = gracePeriodOf(this.settings);
         try {
             const eviction = await this.kube.evict(pod, grace);
             const isBlocked = typeof eviction === "object" && "blocked" in eviction;
@@ -114,6 +114,11 @@ export class Drain {
             return { failed: error.details.what };
         }
     }
+}
+
+/** Undefined stands for each pod's own. */
+export function gracePeriodOf({ gracePeriod }: DrainInputs): number | undefined {
+    return gracePeriod < 0 ? undefined : gracePeriod;
 }
 
 export function podsToEvict(

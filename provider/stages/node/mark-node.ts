@@ -10,7 +10,7 @@ import { taintsAfter } from "../../decide/host/taints";
 import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
-import { noteUnproven } from "../health/successors";
+import { markSucceeded } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { markHost, noteSettings } from "../record-operation";
 import { blankLeftToken } from "../service/install-service";
@@ -24,7 +24,7 @@ const MARKING = "marking the node";
 /** The end of a join, or of a change: the Node says whose it is, and the host that nothing is under way any more. */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     await markNode(operation, deadline);
-    await noteUnproven(operation, operation.progress.health ?? {});
+    if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await noteSettings(operation, deadline);
     await markHost(operation, undefined, deadline);
     await blankLeftToken(operation, deadline);

@@ -31,7 +31,11 @@ export function waitsForPods({ inputs, isRepair, progress, clusterFacts, nodeNam
     return inputs.waitFor !== "registered" && (isRepair !== true || isOnlyFault);
 }
 
-export function isAccepted({ accepted = [], nodeName, inputs }: NodeHost): boolean {
+export function isAccepted({
+    accepted = [],
+    nodeName,
+    inputs,
+}: Pick<NodeHost, "accepted" | "nodeName" | "inputs">): boolean {
     return shareAddress(accepted, [nodeName, inputs.host]);
 }
 

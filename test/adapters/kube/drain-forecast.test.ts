@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { forecastDrain } from "../../../provider/stages/node/drain-forecast";
+import { forecastHolds } from "../../../provider/stages/node/drain-forecast";
 import { describeReal } from "./real-server";
+import { parseSelector } from "../../../provider/model/selector";
+import { deleteNote, readNotes, writeNote } from "../../../provider/stages/workloads/notes";
+import { findStranded } from "../../../provider/stages/workloads/volumes";
 
 const CORE = "/api/v1/namespaces/default";
 const BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
@@ -37,15 +40,38 @@ describeReal("the budgets and volumes", (real) => {
             matchExpressions: [{ key: "canary", operator: "DoesNotExist" }],
         };
         await server.request("POST", BUDGETS, { metadata: { name: "db" }, spec: { minAvailable: 1, selector } });
-        assert.deepEqual(await forecastDrain(kube, "w1"), { holds: [], localVolumes: ["default/db-0 (disk)"] });
+        assert.deepEqual(await forecastHolds(kube, "w1"), []);
+        await server.request("POST", "/api/v1/nodes", { metadata: { name: "w1", labels: { [hostname.key]: "w1" } } });
+        assert.deepEqual(
+            (await findStranded(kube, "w1")).stranded.map(({ what }) => what),
+            ["volume disk (claim default/data, pod default/db-0) exists only on Node w1"],
+        );
+        const selected = await kube.workloads.podsIn(
+            "default",
+            parseSelector("app in (db,web),app,!canary,tier!=a") ?? assert.fail(),
+        );
+        assert.deepEqual(
+            selected.map(({ name, state }) => [name, state]),
+            [["db-0", "ready"]],
+        );
 
         const counts = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 };
         await server.request("PATCH", `${BUDGETS}/db/status`, { status: { observedGeneration: 1, ...counts } });
         const what = "disruption budget default/db holds db-0: it requires all of its pods (1)";
-        assert.deepEqual((await forecastDrain(kube, "w1")).holds, [{ what, isPermanent: true }]);
+        assert.deepEqual(await forecastHolds(kube, "w1"), [{ what, isPermanent: true }]);
         const [pod] = await kube.podsOn("w1");
         assert.ok(pod);
         assert.match(JSON.stringify(await kube.evict(pod, undefined)), /blocked.*needs 1 healthy pods/);
         assert.equal(await kube.storage.volume("missing"), undefined);
+    });
+
+    it("store, replace and delete a drain note", async () => {
+        const kube = real.open();
+        const note = { nodeName: "w1", writtenAt: 1, workloads: [], lostClaims: [] };
+        await writeNote(kube, note);
+        await writeNote(kube, { ...note, writtenAt: 2 });
+        assert.deepEqual(await readNotes(kube), [{ ...note, writtenAt: 2 }]);
+        await deleteNote(kube, note);
+        assert.deepEqual(await readNotes(kube), []);
     });
 });

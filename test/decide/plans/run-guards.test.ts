@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { checkRunGuards, type DeleteInRun, type RemovalFacts } from "../../../provider/decide/plans/run-guards";
+import { checkRunGuards, type RemovalFacts } from "../../../provider/decide/plans/run-guards";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import type { DeclaredNode } from "../../../provider/model/manifest";
+import type { DeleteInRun } from "../../../provider/model/handover";
 
 const NODE = {
     owner: "o/p/s/old",

@@ -25,3 +25,9 @@ export function describeScenes(subject: string, file: string, scenes: readonly S
         for (const [index, { title }] of scenes.entries()) it(title, () => cases.run(index));
     });
 }
+
+/** The options for the `pulumi up` that an error advises. */
+export function advisedOverride(error: string): { readonly env: Record<string, string> } {
+    const [, name = "", value = ""] = /`(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up`/.exec(error) ?? assert.fail(error);
+    return { env: { [name]: value } };
+}

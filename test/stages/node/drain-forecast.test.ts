@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
 import type { Requirement } from "../../../provider/model/selector";
-import { budgetHolds, isLocalTo } from "../../../provider/stages/node/drain-forecast";
+import { budgetHolds } from "../../../provider/stages/node/drain-forecast";
+import { isLocalTo } from "../../../provider/decide/workloads/volumes";
 
 const STARTING: PodObject = {
     ...{ namespace: "shop", name: "db-0", uid: "1", phase: "Running", ownerKind: "ReplicaSet" },

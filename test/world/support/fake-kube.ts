@@ -74,7 +74,13 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         controlNodes: async () => objects.controlNodes,
         deleteControlNode: async (_name, uid) => void (objects.controlNodes = without(objects.controlNodes, uid)),
         disruptionBudgets: async () => [],
-        storage: { attachmentsOn: async () => [], volumeOfClaim: async () => undefined, volume: async () => undefined },
+        storage: {
+            attachmentsOn: async () => [],
+            volumeOfClaim: async () => undefined,
+            volume: async () => undefined,
+            volumes: async () => [],
+        },
+        workloads: { podsOn: async () => [], podsIn: async () => [], scalable: async () => undefined },
         system: {
             podsOn: async () => [],
             podsByNode: async () => new Map(),

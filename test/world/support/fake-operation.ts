@@ -105,6 +105,7 @@ export function scene(options: SceneOptions = {}): Scene {
         },
         stretch: async () => undefined,
         record: async () => undefined,
+        withdraw: async () => undefined,
         forget: () => undefined,
         lease: LEASE,
         found: undefined,

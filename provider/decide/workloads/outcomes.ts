@@ -1,0 +1,54 @@
+/** What an operation does about workloads that have not recovered: the table in guides/stateful-workloads.md. */
+import type { Handover } from "../../model/handover";
+import type { Cause, Shortfall } from "./recovery";
+
+/** Milliseconds for which a pod may be unschedulable or absent before a wait that would only warn gives up. */
+const BRIEF_WAIT = { unschedulable: 30_000, notRecreated: 60_000 };
+
+export interface RecoveryRule {
+    /** Causes that a later wait deals with, because they cannot clear before the Node is deleted. */
+    readonly defers: readonly Cause[];
+    /** Causes that fail the operation at the timeout. The others end with a warning. */
+    readonly failsOn: readonly Cause[];
+}
+
+const ALL_FAULTS: readonly Cause[] = ["starting", "unschedulable", "spread"];
+
+/** `isWaived`: the user has permitted the operation to continue regardless. */
+export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): RecoveryRule {
+    if (kind === "replacement") return { defers: ["spread", "lost-volume"], failsOn: isWaived ? [] : ALL_FAULTS };
+    // k0s, for example, scales CoreDNS down once the Node is gone.
+    return { defers: ["spread", "lost-volume", "unschedulable"], failsOn: [] };
+}
+
+/** `isCordoned`: an administrator's cordon outlasts the operation, so pods that need this Node stay Pending. */
+export function finalRule(isRequired: boolean, isCordoned = false): RecoveryRule {
+    return { defers: [], failsOn: !isRequired ? [] : isCordoned ? ["starting"] : ALL_FAULTS };
+}
+
+export interface Waited {
+    /** Milliseconds since the causes last changed. */
+    readonly unchangedFor: number;
+    readonly isExpired: boolean;
+}
+
+/** False at the timeout fails the operation. */
+export function mayProceed(
+    shortfalls: readonly Shortfall[],
+    { defers, failsOn }: RecoveryRule,
+    { unchangedFor, isExpired }: Waited,
+): boolean {
+    const causes = shortfalls.map(({ cause }) => cause).filter((cause) => !defers.includes(cause));
+    if (causes.some((cause) => failsOn.includes(cause))) return false;
+    const patienceWith = (cause: Cause): number => {
+        // A database needs time to resynchronise after its claim is recreated.
+        if (cause === "starting" || (cause === "lost-volume" && failsOn.length > 0)) return Infinity;
+        return cause === "not-recreated" ? BRIEF_WAIT.notRecreated : BRIEF_WAIT.unschedulable;
+    };
+    return isExpired || causes.every((cause) => unchangedFor >= patienceWith(cause));
+}
+
+/** A broken node may always leave, and `destroy` finishes. */
+export function protectsWorkloads(handover: Handover | undefined): handover is Handover & { readonly isServing: true } {
+    return handover?.isServing === true && handover.kind !== "destroy";
+}

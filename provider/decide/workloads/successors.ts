@@ -1,0 +1,101 @@
+/** Which nodes take over from one that leaves, and whether they can (safety.md 31). */
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import { type DeleteInRun, type Handover, type Successor, SUCCESSOR_ANNOTATION } from "../../model/handover";
+import { type NodeHealth, passedIf } from "../../model/health";
+import { kindOf, type NodeKind } from "../../model/inputs";
+import { keyIn } from "../../model/intent";
+import type { DeclaredNode, Departures } from "../../model/manifest";
+import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
+import { identityOf, parseTaint } from "../host/taints";
+import { tracesOf } from "../state/dead";
+import { droppedAmong } from "../state/departing";
+import { hasWorkingKubelet } from "../state/readiness";
+import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
+
+export function planSuccession(run: DeleteInRun, cluster: ClusterFacts): Pick<Handover, "kind" | "successors"> {
+    const { node, successor, isDeletedFirst } = run;
+    const others = cluster.nodes.filter(({ name }) => name !== node.nodeName);
+    const peers = run.declared.filter(
+        ({ kind, clusterId = node.clusterId }) => kind === kindOf(node.role) && clusterId === node.clusterId,
+    );
+    const withNodes = (nodes: readonly DeclaredNode[]): DeclaredNode[] =>
+        nodes.filter((one) => one.hasKubelet ?? (one.kind === "worker" || nodeOf(one, others) !== undefined));
+    if (isDeletedFirst) {
+        // Its own successor does not exist yet. The nodes that were replaced before it show what that will be like.
+        const inService = others.filter((one) => hasWorkingKubelet(one) && !one.unschedulable);
+        const pool = peers.filter(({ component }) => component !== undefined && component === successor?.component);
+        return {
+            kind: "delete-first",
+            successors: pool.filter((one) => one.progress === "joined" && nodeOf(one, inService)),
+        };
+    }
+    if (run.declared.length === 0) return { kind: "destroy", successors: [] };
+    if (successor !== undefined && peers.includes(successor))
+        return { kind: "replacement", successors: withNodes([successor]) };
+    const named = namedSuccessors(tracesOf(node, cluster).node);
+    const pools = peers
+        .filter((one) => named.some((owner) => isResource(one, owner)))
+        .map(({ component }) => component);
+    if (pools.length === 0) return { kind: "shrink", successors: [] };
+    if (run.component !== undefined) pools.push(run.component);
+    return { kind: "replacement", successors: withNodes(peers.filter(({ component }) => pools.includes(component))) };
+}
+
+export function namedSuccessors(node: NodeObject | undefined): string[] {
+    return Object.entries(node?.annotations ?? {}).flatMap(([key, owner]) =>
+        key.startsWith(SUCCESSOR_ANNOTATION) ? owner : [],
+    );
+}
+
+function isResource({ owner, formerOwner = owner }: Successor, name: string | undefined): boolean {
+    return name === owner || name === formerOwner;
+}
+
+export function nodeOf(successor: Successor, nodes: readonly NodeObject[]): NodeObject | undefined {
+    return nodes.find(
+        ({ annotations, machineId }) =>
+            isResource(successor, annotations[OWNER_ANNOTATION]) && (successor.machineId ?? machineId) === machineId,
+    );
+}
+
+/** The nodes of the stack of `owner` that the program has dropped or replaced. */
+export function leavingNodes(
+    kind: NodeKind,
+    cluster: ClusterFacts,
+    owner: string,
+    departures: Departures,
+): RecordedNode[] {
+    return droppedAmong(
+        kind,
+        kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []),
+        owner,
+        departures,
+    );
+}
+
+/**
+ * The dropped nodes that a joining node succeeds: those of its own pool, or else those of any pool. A node that only replaces its own
+ * predecessor succeeds no other pool, so a new image for one pool does not make the deletion of another a replacement.
+ */
+export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, departures: Departures): RecordedNode[] {
+    const { kind, owner, component, isReplacement } = joining;
+    const dropped = leavingNodes(kind, cluster, owner, departures).filter(
+        (node) => !departures.declared.some((one) => one.kind === kind && isResource(one, node.owner)),
+    );
+    const ownPool = dropped.filter((node) => component !== undefined && keyIn(component, node) !== undefined);
+    return ownPool.length > 0 || isReplacement === true ? ownPool : dropped;
+}
+
+/** Checks that a Node takes new pods. `isLeaving`: our own cordon says nothing about how the Node was before its drain. */
+export function openness(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
+    const startup = startupTaints.map(parseTaint).map(identityOf);
+    const left = node.taints.map(identityOf).filter((taint) => startup.includes(taint));
+    const isCordoned = node.unschedulable && !(isLeaving && CORDON_ANNOTATION in node.annotations);
+    return {
+        uncordoned: passedIf(!isCordoned, `Node ${node.name} is cordoned`),
+        "startup-taints": passedIf(
+            left.length === 0,
+            `Node ${node.name} still has the startup taint ${left.join(", ")}`,
+        ),
+    };
+}

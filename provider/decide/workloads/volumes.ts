@@ -1,0 +1,67 @@
+/** Which persistent volumes a removal would leave without a Node. */
+import type { NodeObject } from "../../model/cluster";
+import { meetsAll, type Requirement } from "../../model/selector";
+import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/workloads";
+
+type Located = Pick<NodeObject, "name" | "labels">;
+
+export interface StrandedVolume {
+    readonly name: string;
+    readonly claim: string;
+    /** The pod on the Node that uses it. Undefined if there is none, for example in a StatefulSet that is scaled to zero. */
+    readonly pod: WorkloadPod | undefined;
+    /** Its data is on the host. Otherwise the data survives, for example in a zone without Nodes. */
+    readonly isLocal: boolean;
+}
+
+/** As `namespace/name`. */
+export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | "claims">): string[] {
+    return claims.map((name) => qualifiedName({ namespace, name }));
+}
+
+/** CSI drivers for local disks pin a volume with a label of their own, whose value is the Node's name. */
+export function isLocalTo(nodeName: string, { isHostPath, nodeTerms }: PersistentVolume): boolean {
+    const pins = ({ key, operator, values }: Requirement): boolean =>
+        operator === "In" && values.length === 1 && (values[0] === nodeName || key === "kubernetes.io/hostname");
+    return isHostPath || (nodeTerms.length > 0 && nodeTerms.every((term) => term.some(pins)));
+}
+
+export function isPinnedTo({ labels }: Located, { nodeTerms }: PersistentVolume): boolean {
+    return nodeTerms.some((term) => term.length > 0 && meetsAll(labels, term));
+}
+
+export interface VolumeFacts {
+    readonly node: Located;
+    /** On that Node. */
+    readonly pods: readonly WorkloadPod[];
+    readonly volumes: readonly PersistentVolume[];
+    readonly remaining: readonly Located[];
+}
+
+export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts): StrandedVolume[] {
+    // These end with their pod or their Node by design.
+    const disposable = pods.flatMap((pod) =>
+        claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
+    );
+    return volumes.flatMap((volume) => {
+        const { name, claim, nodeTerms } = volume;
+        if (claim === undefined || disposable.includes(claim)) return [];
+        const pod = pods.find((one) => claimsOf(one).includes(claim));
+        const isLocal = isLocalTo(node.name, volume);
+        const isAffected = pod === undefined ? isLocal && isPinnedTo(node, volume) : isLocal || nodeTerms.length > 0;
+        return isAffected && !remaining.some((other) => isPinnedTo(other, volume))
+            ? [{ name, claim, pod, isLocal }]
+            : [];
+    });
+}
+
+/** `workload`: the name of the pod's workload, if it has one. */
+export function describeStranded(
+    { name, claim, pod, isLocal }: StrandedVolume,
+    nodeName: string,
+    workload?: string,
+): string {
+    const users = [`claim ${claim}`, pod && `pod ${qualifiedName(pod)}`, workload].filter(Boolean).join(", ");
+    const why = isLocal ? `exists only on Node ${nodeName}` : "has a node affinity that no remaining Node matches";
+    return `volume ${name} (${users}) ${why}`;
+}

@@ -1,0 +1,86 @@
+/** Applications and their volumes, as far as a drain affects them. */
+import type { Requirement } from "./selector";
+
+export interface ObjectName {
+    readonly namespace: string;
+    readonly name: string;
+}
+
+export function qualifiedName({ namespace, name }: ObjectName): string {
+    return `${namespace}/${name}`;
+}
+
+/** The controller of a pod or a ReplicaSet. */
+export interface Owner extends ObjectName {
+    readonly apiVersion: string;
+    readonly kind: string;
+}
+
+/** Identifies a workload, for example `StatefulSet default/db`. */
+export function workloadName(owner: Owner): string {
+    return `${owner.kind} ${qualifiedName(owner)}`;
+}
+
+/** A Deployment, ReplicaSet or StatefulSet. */
+export interface ScalableObject {
+    readonly replicas: number;
+    readonly selector: readonly Requirement[];
+    readonly owner: Owner | undefined;
+}
+
+export interface WorkloadPod extends ObjectName {
+    readonly uid: string;
+    readonly owner: Owner | undefined;
+    /** Undefined until the pod is scheduled. */
+    readonly nodeName: string | undefined;
+    /** `ended`: terminating, succeeded or failed. `starting` includes a pod that is failing. */
+    readonly state: "ready" | "starting" | "unschedulable" | "ended";
+    /** The scheduler's or the kubelet's message. Not redacted. */
+    readonly problem: string | undefined;
+    /** Its restart policy is not `Always`, as in a Job. */
+    readonly runsToCompletion: boolean;
+    /** The topology keys of its `DoNotSchedule` spread constraints. */
+    readonly spreadKeys: readonly string[];
+    readonly claims: readonly string[];
+    /** Claims that are deleted with the pod. */
+    readonly ephemeralClaims: readonly string[];
+    readonly writesHostPath: boolean;
+}
+
+/** A workload before a drain. */
+export interface NotedWorkload extends Owner {
+    readonly ready: number;
+    /** Its object could be read, so a missing object means that the workload was deleted. */
+    readonly isScalable: boolean;
+}
+
+/** A workload as it is now. */
+export interface ObservedWorkload extends NotedWorkload {
+    /** Undefined for an unknown kind; 0 if the workload was deleted. */
+    readonly replicas: number | undefined;
+    readonly pods: readonly WorkloadPod[];
+}
+
+/** What served before a Node's drain. It is kept until those workloads have recovered, so a retry does not start from the damage. */
+export interface DrainNote {
+    readonly nodeName: string;
+    /** On the API server's clock. */
+    readonly writtenAt: number;
+    /** In a delete-first replacement, the resource whose join waits for the workloads. */
+    readonly successor?: string | undefined;
+    /** The removal was permitted regardless, so the successor's wait only warns. */
+    readonly isWaived?: boolean;
+    readonly workloads: readonly NotedWorkload[];
+    /** Claims, as `namespace/name`, whose volumes the removal gives up. */
+    readonly lostClaims: readonly string[];
+}
+
+export interface PersistentVolume {
+    readonly name: string;
+    /** Its source is `local` or `hostPath`. */
+    readonly isHostPath: boolean;
+    /** Required node affinity: a Node must meet all requirements of one term. */
+    readonly nodeTerms: readonly (readonly Requirement[])[];
+    /** The claim that it is bound to, as `namespace/name`. */
+    readonly claim?: string;
+}

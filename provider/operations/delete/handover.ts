@@ -1,0 +1,39 @@
+/** Connects a delete with what the program says about its applications (safety.md 38). */
+import type { RemovePlan } from "../../decide/plans/plan";
+import { isServing } from "../../decide/state/dead";
+import { planSuccession } from "../../decide/workloads/successors";
+import type { Facts } from "../../decide/tasks/facts";
+import { shareAddress } from "../../model/addresses";
+import type { Handover } from "../../model/handover";
+import { untilEnded } from "../../run/in-flight";
+import type { Run } from "../../run/run";
+import { readNotes } from "../../stages/workloads/notes";
+import type { NodeOutputs } from "../../state/outputs";
+import type { Round } from "../reconcile/task";
+import { deleteInRun } from "./delete-in-run";
+
+export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Facts, plan: RemovePlan): Handover {
+    const inRun = deleteInRun(run, state);
+    const drain = run.program.explicitDrain(state);
+    // A Node stays Ready for a while after an interrupted removal has stopped k0s or requested the leave.
+    const isMember = plan.member !== undefined && plan.steps.leave === "leave" && plan.object?.leave !== true;
+    const isIntact = (state.role === "worker" || isMember) && (host === undefined || host.status.state === "answers");
+    const { host: address, nodeName = state.nodeName } = run.program.deletedFirst(state)?.successor ?? {};
+    const keepsVolumes = shareAddress([String(address)], [state.host]) && nodeName === state.nodeName;
+    return {
+        ...planSuccession(inRun, cluster),
+        ...(inRun.isDeletedFirst && { rejoins: { owner: (inRun.successor ?? state).owner, keepsVolumes } }),
+        isServing: isIntact && isServing(state, cluster),
+        isConfigurable: drain !== undefined,
+        continuesOnFailure: drain?.["onFailure"] === "continue",
+    };
+}
+
+/** Lets the removals that an earlier run left unfinished go first: their workloads may still be short of replicas. */
+export async function awaitUnfinishedHandovers({ session: { run, cluster, log }, facts }: Round): Promise<void> {
+    const running = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
+    if (running().length < 2 || !isServing(facts.state, facts.cluster)) return;
+    const unfinished = (await readNotes(cluster.kube)).map(({ nodeName }) => nodeName);
+    if (unfinished.includes(facts.nodeName)) return;
+    await untilEnded(() => running().filter((name) => unfinished.includes(name)), log);
+}

@@ -1,0 +1,91 @@
+/** Every check with which a removal can refuse. `up` runs them before any hook or drain, and a dry run those that write nothing. */
+import type { Findings } from "../decide/plans/findings";
+import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";
+import type { RemovePlan } from "../decide/plans/plan";
+import { protectsWorkloads } from "../decide/workloads/outcomes";
+import type { OperationRecord } from "../model/host";
+import { requireStableCluster } from "../stages/checks/check-cluster";
+import { checkVersions } from "../stages/checks/check-versions";
+import { checkExternalAddress } from "../stages/checks/external-address";
+import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
+import { proveSuccessors } from "../stages/health/successors";
+import type { HostOperation, Operation } from "../stages/operation";
+import { requireResettable } from "../stages/service/reset-scope";
+import { checkVolumes } from "../stages/workloads/volumes";
+import { type Check, dryRunChecks } from "./checks";
+import { on, pipeline, step, type Steps } from "./pipeline";
+
+/** What is left to remove of a node. */
+export interface Removal
+    extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "successor" | "member" | "resumes">> {
+    /** Undefined if the host is unreachable or not owned by this resource. Only the cluster is changed then. */
+    readonly host: HostOperation | undefined;
+    /** The kind in the operation's record; default `remove`. */
+    readonly recordAs?: OperationRecord["kind"];
+}
+
+/**
+ * When `up` runs a check.
+ *
+ * - `host`: before the removal counts as begun, so that it can plan again if the host has vanished.
+ * - `cluster`: before the node waits for a slot.
+ * - `drain`: in its drain slot, because earlier drains move pods onto the node.
+ * - `erase`: after the drain and `hooks.beforeStop`, right before the first irreversible step.
+ */
+type Moment = "host" | "cluster" | "drain" | "erase";
+
+const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readonly Moment[] })[] = [
+    {
+        name: "the files that a reset preserves",
+        needs: "host",
+        at: ["host"],
+        steps: ({ log }, { host, steps }) =>
+            steps.machine !== "none" && on(host && { ...host, log }, requireResettable),
+    },
+    { name: "versions", needs: "cluster", at: ["cluster"], steps: () => checkVersions },
+    {
+        name: "the cluster's health",
+        needs: "cluster",
+        at: ["cluster"],
+        // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
+        steps: ({ kind, held, inputs, clusterFacts, nodeName }, { member, ...removal }) =>
+            kind === "controller" &&
+            finishedLeave(held.found, inputs, { ...removal, member }) === undefined &&
+            step(requireStableCluster, exemptFromHealth(clusterFacts, nodeName, member)),
+    },
+    {
+        name: "settings that name the controller",
+        needs: "cluster",
+        at: ["cluster"],
+        steps: (_, { member, recordAs }) => member !== undefined && recordAs !== "rebuild" && warnOfPinnedAddress,
+    },
+    { name: "its successors", needs: "write", at: ["cluster", "erase"], steps: successorCheck },
+    {
+        name: "the external address",
+        needs: "write",
+        at: ["cluster"],
+        steps: (operation, { host, member, steps }) =>
+            member && steps.leave === "leave" && on(host ?? operation, step(checkExternalAddress, "removal")),
+    },
+    {
+        name: "persistent volumes",
+        needs: "cluster",
+        at: ["drain"],
+        steps: ({ handover }, { node, recordAs }) =>
+            node && recordAs !== "rebuild" && handover?.rejoins?.keepsVolumes !== true && checkVolumes,
+    },
+];
+
+function successorCheck(operation: Operation, { host, node }: Removal): Steps<Operation> {
+    const { handover } = operation;
+    if (node === undefined || !protectsWorkloads(handover) || handover.successors.length === 0) return false;
+    return on(host ?? operation, step(proveSuccessors, handover.successors));
+}
+
+export const checkRemoval = pipeline((_: Operation, removal: Removal, moment: Moment) =>
+    REMOVE_CHECKS.filter(({ at }) => at.includes(moment)).map(({ steps }) => step(pipeline(steps), removal)),
+);
+
+export function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
+    return dryRunChecks(REMOVE_CHECKS, operation, removal);
+}

@@ -1,0 +1,58 @@
+/** Keeps a drain from evicting all replicas of a workload at once, as it would without a disruption budget. */
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { shortList } from "../../basics/text";
+import { lastServingPod, readyPods } from "../../decide/workloads/recovery";
+import { type DrainNote, type ObservedWorkload, workloadName } from "../../model/workloads";
+import type { DrainConditions } from "../node/drain-node";
+import { gracePeriodOf, podsToEvict } from "../node/drain-round";
+import type { Operation } from "../operation";
+import { type Outcome, stage, withWarning } from "../stage";
+import { WorkloadReader } from "./reader";
+
+const STAGE = "moving replicas";
+
+/** Evicts all but one Ready pod of each such workload, and waits until one serves elsewhere. The drain follows in any case. */
+export const moveReplicas = stage(
+    STAGE,
+    ({ drain }) => drain.timeout,
+    async (operation: Operation, note: DrainNote, { turn, watch }: DrainConditions, deadline: Deadline) => {
+        const {
+            cluster: { kube },
+            held,
+            inputs,
+            nodeName,
+            handover,
+        } = operation;
+        const pods = podsToEvict(await kube.podsOn(nodeName), inputs.drain);
+        const evicting = new Set(pods.map(({ uid }) => uid));
+        const reader = new WorkloadReader(kube.workloads);
+        /** Returns false if there is nothing to wait for. If an eviction is refused, the drain deals with that. */
+        const move = async (workload: ObservedWorkload): Promise<boolean> => {
+            const last = lastServingPod(workload, evicting);
+            const others = last === undefined ? [] : readyPods(workload).filter((pod) => pod !== last);
+            for (const pod of pods.filter(({ uid }) => others.some((other) => other.uid === uid))) {
+                await held.prove();
+                await turn.prove();
+                if (typeof (await kube.evict(pod, gracePeriodOf(inputs.drain))) === "object") return false;
+            }
+            return last !== undefined;
+        };
+        let atRisk = note.workloads.filter(({ ready }) => ready > 1);
+        const look = async (): Promise<Look<Outcome>> => {
+            const moving: ObservedWorkload[] = [];
+            for (const workload of await reader.observe(atRisk)) if (await move(workload)) moving.push(workload);
+            atRisk = moving;
+            if (moving.length === 0 || (await watch?.look()) === true) return { done: undefined };
+            const seen = `${shortList(moving.map(workloadName))}: no replica is Ready on another Node`;
+            return deadline.expired ? { done: withWarning(seen) } : { seen };
+        };
+        return waitFor({
+            stage: STAGE,
+            host: nodeName,
+            deadline,
+            interval: 1000,
+            look,
+            isReversible: handover?.isServing === true,
+        });
+    },
+);

@@ -1,0 +1,52 @@
+/** Stores each drain note in a Lease without a holder, because the note must outlive both the Node and its host. */
+import { createHash } from "node:crypto";
+import type { Kube, LeaseObject } from "../../adapters/kube";
+import { ApiError } from "../../basics/errors";
+import { LOCK_NAMESPACE } from "../../lock";
+import { bagOf } from "../../model/bag";
+import type { DrainNote } from "../../model/workloads";
+
+/** Both the label that selects the Leases and the annotation that holds the note. */
+const KEY = "pulumi-mke/workloads";
+
+export async function readNotes(kube: Kube): Promise<DrainNote[]> {
+    return (await kube.leases(LOCK_NAMESPACE, `${KEY}=true`)).flatMap((lease) => noteIn(lease) ?? []);
+}
+
+export async function writeNote(kube: Kube, note: DrainNote): Promise<void> {
+    const [namespace, name] = [LOCK_NAMESPACE, leaseName(note.nodeName)];
+    const content = { labels: { [KEY]: "true" }, annotations: { [KEY]: JSON.stringify(note) } };
+    const existing = await kube.lease(namespace, name);
+    const written = await (existing
+        ? kube.replaceLease({ ...existing, ...content })
+        : kube.createLease({ namespace, name, holder: "", durationSeconds: 1, ...content }));
+    if (written !== undefined) return;
+    throw new ApiError({
+        stage: "noting the workloads",
+        what: `another client modified the Lease ${name}`,
+        retryable: true,
+    });
+}
+
+export async function deleteNote(kube: Kube, { nodeName }: DrainNote): Promise<void> {
+    await kube.deleteLease(LOCK_NAMESPACE, leaseName(nodeName));
+}
+
+function leaseName(nodeName: string): string {
+    return `pulumi-mke.workloads.${shortHash(nodeName)}`;
+}
+
+/** Fits any text into a Kubernetes name. */
+export function shortHash(text: string): string {
+    return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}
+
+function noteIn({ annotations }: LeaseObject): DrainNote | undefined {
+    try {
+        const note: unknown = JSON.parse(annotations[KEY] ?? "");
+        const { workloads, lostClaims } = bagOf(note);
+        return Array.isArray(workloads) && Array.isArray(lostClaims) ? (note as DrainNote) : undefined;
+    } catch {
+        return undefined;
+    }
+}

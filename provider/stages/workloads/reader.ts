@@ -1,0 +1,60 @@
+import type { KubeWorkloads } from "../../adapters/kube";
+import { Queue } from "../../basics/queue";
+import { readyPods } from "../../decide/workloads/recovery";
+import {
+    type NotedWorkload,
+    type ObservedWorkload,
+    type Owner,
+    type ScalableObject,
+    workloadName,
+    type WorkloadPod,
+} from "../../model/workloads";
+
+/** More concurrent requests would delay those that renew the locks. */
+const CONCURRENCY = 8;
+
+/** Reads workloads and their pods. It remembers only which workload each ReplicaSet belongs to. */
+export class WorkloadReader {
+    private readonly replicaSets = new Map<string, ScalableObject | undefined>();
+    private readonly queue = new Queue(CONCURRENCY);
+
+    constructor(private readonly api: KubeWorkloads) {}
+
+    /** Undefined for a bare pod, and for one whose ReplicaSet was deleted. */
+    async workloadOf({ owner }: WorkloadPod): Promise<Owner | undefined> {
+        if (owner?.kind !== "ReplicaSet") return owner;
+        const name = workloadName(owner);
+        if (!this.replicaSets.has(name)) this.replicaSets.set(name, await this.api.scalable(owner));
+        const replicaSet = this.replicaSets.get(name);
+        return replicaSet && (replicaSet.owner ?? owner);
+    }
+
+    /** The workloads of these pods, each with its current number of Ready pods. */
+    async count(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
+        const owners = await Promise.all(pods.map((pod) => this.queue.run(() => this.workloadOf(pod))));
+        const distinct = new Map(owners.filter((one) => one !== undefined).map((one) => [workloadName(one), one]));
+        const observed = await this.observe(
+            [...distinct.values()].map((one) => ({ ...one, ready: 0, isScalable: false })),
+        );
+        return observed.map((one) => ({
+            ...one,
+            ready: readyPods(one).length,
+            isScalable: one.replicas !== undefined,
+        }));
+    }
+
+    observe(workloads: readonly NotedWorkload[]): Promise<ObservedWorkload[]> {
+        return Promise.all(workloads.map((workload) => this.queue.run(() => this.observeOne(workload))));
+    }
+
+    private async observeOne(workload: NotedWorkload): Promise<ObservedWorkload> {
+        const object = await this.api.scalable(workload);
+        if (object === undefined && workload.isScalable) return { ...workload, replicas: 0, pods: [] };
+        const pods: WorkloadPod[] = [];
+        for (const pod of await this.api.podsIn(workload.namespace, object?.selector ?? [])) {
+            const owner = await this.workloadOf(pod);
+            if (owner !== undefined && workloadName(owner) === workloadName(workload)) pods.push(pod);
+        }
+        return { ...workload, replicas: object?.replicas, pods };
+    }
+}

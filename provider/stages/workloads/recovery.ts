@@ -1,0 +1,146 @@
+/** Notes what serves before a drain, and waits until it serves again (safety.md 38). */
+import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { counted, shortList } from "../../basics/text";
+import { finalRule, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/outcomes";
+import { isAwaited, type Shortfall, shortfallOf, workloadsToNote } from "../../decide/workloads/recovery";
+import { nodeNamed } from "../../model/named";
+import { redactedLine } from "../../model/secrets";
+import { type DrainNote, workloadName, type WorkloadPod } from "../../model/workloads";
+import type { Kube } from "../../adapters/kube";
+import type { DrainInputs } from "../../model/inputs";
+import { podsToEvict } from "../node/drain-round";
+import { type Operation, runsWorkloads } from "../operation";
+import { answer, milestone, nothingToDo, stage } from "../stage";
+import { deleteNote, readNotes, writeNote } from "./notes";
+import { isWaived, overrideCommand } from "./overrides";
+import { WorkloadReader } from "./reader";
+
+const WAITING = "waiting for workloads";
+
+/** The pods that a drain would evict now. */
+export async function evictablePods(kube: Kube, nodeName: string, settings: DrainInputs): Promise<WorkloadPod[]> {
+    const uids = new Set(podsToEvict(await kube.podsOn(nodeName), settings).map(({ uid }) => uid));
+    return uids.size === 0 ? [] : (await kube.workloads.podsOn(nodeName)).filter(({ uid }) => uids.has(uid));
+}
+
+/** Returns undefined if no workload has to be awaited, as for a broken node and in `destroy`. */
+export const noteWorkloads = stage(
+    "noting the workloads",
+    ({ timeouts }) => timeouts.api,
+    async (operation: Operation, isWanted: boolean) => {
+        if (!isWanted) return answer(undefined, nothingToDo("none is awaited"));
+        const {
+            cluster: { kube },
+            nodeName,
+            inputs,
+            handover,
+            progress,
+        } = operation;
+        const [pods, notes] = await Promise.all([evictablePods(kube, nodeName, inputs.drain), readNotes(kube)]);
+        const current = await new WorkloadReader(kube.workloads).count(pods.filter(isAwaited));
+        const found = {
+            nodeName,
+            writtenAt: kube.now(),
+            workloads: current.map(({ pods: _, replicas: __, ...noted }) => noted),
+        };
+        const workloads = workloadsToNote(found, notes);
+        if (workloads.length === 0) return answer(undefined, nothingToDo("none runs here"));
+        const note: DrainNote = {
+            ...found,
+            workloads,
+            lostClaims: progress.lostClaims ?? [],
+            ...(handover?.rejoins && { successor: handover.rejoins.owner, isWaived: isWaived(operation) }),
+        };
+        await writeNote(kube, note);
+        return answer(note, counted(workloads.length, "workload"));
+    },
+    { retriesApi: true },
+);
+
+/** Between a removal's drain and its first irreversible step. Returns true if a workload cannot recover while the Node exists. */
+export async function awaitHandover(operation: Operation, note: DrainNote | undefined): Promise<boolean> {
+    const { handover, cluster } = operation;
+    if (note === undefined || handover === undefined || handover.kind === "delete-first") return false;
+    const deferred = await waitForWorkloads(operation, note, ruleAfterDrain(handover.kind, isWaived(operation)));
+    if (deferred.length === 0) await deleteNote(cluster.kube, note);
+    return deferred.length > 0;
+}
+
+/** After the Node's deletion. The note of a node that was broken is only deleted. */
+export async function awaitAfterRemoval(operation: Operation): Promise<void> {
+    const { handover, clusterFacts, cluster, nodeName } = operation;
+    if (handover === undefined || !runsWorkloads(operation)) return;
+    const note = (await readNotes(cluster.kube)).find((one) => one.nodeName === nodeName);
+    if (note === undefined || (handover.kind === "delete-first" && note.successor !== undefined)) return;
+    const isResumed = nodeNamed(clusterFacts.nodes, nodeName) === undefined;
+    if (handover.kind !== "destroy" && (handover.isServing || isResumed))
+        await waitForWorkloads(operation, note, finalRule(handover.kind === "replacement" && !isWaived(operation)));
+    await deleteNote(cluster.kube, note);
+}
+
+/**
+ * Once a node is in service: waits for the workloads of its own drain, or of its predecessor's in a delete-first replacement. Unless
+ * `isRequired`, those that do not recover only cause a warning.
+ */
+export async function awaitReturn(operation: Operation, isRequired: boolean): Promise<void> {
+    const {
+        cluster: { kube },
+        nodeName,
+        inputs,
+    } = operation;
+    if (!runsWorkloads(operation)) return;
+    for (const note of await readNotes(kube)) {
+        if (note.nodeName !== nodeName && note.successor !== inputs.owner) continue;
+        const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
+        const rule = finalRule(isRequired && !isWaived(operation) && note.isWaived !== true, isCordoned);
+        if (inputs.drain.enabled) await waitForWorkloads(operation, note, rule);
+        await deleteNote(kube, note);
+    }
+}
+
+/** At the end of a join. The repair of a broken node is not held up: its workloads may need another node that is down. */
+export function awaitPredecessor(operation: Operation): Promise<void> {
+    return awaitReturn(operation, operation.progress.origin !== "rebuilt");
+}
+
+/** Returns the shortfalls that the rule defers. A workload that has recovered once is not read again. */
+const waitForWorkloads = milestone(
+    WAITING,
+    ({ drain }) => drain.timeout,
+    async (operation: Operation, note: DrainNote, rule: RecoveryRule, deadline: Deadline) => {
+        const { cluster, clusterFacts, inputs, log, nodeName } = operation;
+        const reader = new WorkloadReader(cluster.kube.workloads);
+        const drained = { ...note, nodes: clusterFacts.nodes };
+        const isDeferred = ({ cause }: Shortfall): boolean => rule.defers.includes(cause);
+        const describe = (shortfalls: readonly Shortfall[]): string[] =>
+            shortfalls.filter((one) => !isDeferred(one)).map(({ what }) => redactedLine(what, inputs));
+        let awaited = note.workloads;
+        let last = { causes: "", since: 0 };
+        const look = async (): Promise<Look<readonly Shortfall[]>> => {
+            const shortfalls = (await reader.observe(awaited)).flatMap((one) => shortfallOf(one, drained) ?? []);
+            awaited = awaited.filter((one) => shortfalls.some(({ workload }) => workload === workloadName(one)));
+            const causes = shortfalls.map(({ cause }) => cause).join();
+            if (causes !== last.causes) last = { causes, since: performance.now() };
+            const waited = { unchangedFor: performance.now() - last.since, isExpired: deadline.expired };
+            if (mayProceed(shortfalls, rule, waited)) return { done: shortfalls };
+            return { seen: shortList(describe(shortfalls), undefined, "; ") };
+        };
+        const shortfalls = await waitFor({
+            ...{ stage: WAITING, host: nodeName, deadline, look, interval: 1000, maxInterval: 5000 },
+            topic: "workloads",
+            advice: adviceFor(operation),
+            // Only the wait between a removal's drain and its leave defers anything.
+            isReversible: rule.defers.length > 0,
+        });
+        const warnings = describe(shortfalls);
+        for (const what of warnings) log.warn(`after the drain of Node ${note.nodeName}, ${what}`);
+        const recovered = note.workloads.length - shortfalls.length;
+        return answer(shortfalls.filter(isDeferred), `${recovered} of ${note.workloads.length} recovered`);
+    },
+);
+
+function adviceFor(operation: Operation): string {
+    const wait =
+        operation.handover?.isConfigurable === false ? "" : ", or raise `drain.timeout` if they only need longer";
+    return `Fix these pods${wait}. To continue without them, run ${overrideCommand(operation)}.`;
+}

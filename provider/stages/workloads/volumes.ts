@@ -1,0 +1,137 @@
+/** Keeps a removal from giving up the only copy of an application's data (safety.md 38). */
+import type { Kube } from "../../adapters/kube";
+import { RefusedError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { unchanged } from "../../decide/plans/refusal";
+import { protectsWorkloads } from "../../decide/workloads/outcomes";
+import { lacksPeers } from "../../decide/workloads/recovery";
+import { leavingNodes } from "../../decide/workloads/successors";
+import {
+    describeStranded,
+    isLocalTo,
+    isPinnedTo,
+    type StrandedVolume,
+    strandedVolumes,
+    type VolumeFacts,
+} from "../../decide/workloads/volumes";
+import { nodeNamed } from "../../model/named";
+import { type PersistentVolume, qualifiedName, workloadName, type WorkloadPod } from "../../model/workloads";
+import type { HostOperation, Operation } from "../operation";
+import { stage } from "../stage";
+import { isWaived, overrideCommand } from "./overrides";
+import { WorkloadReader } from "./reader";
+
+const STAGE = "checking persistent volumes";
+
+/** The volumes that these pods use. */
+export async function volumesOf(kube: Kube, pods: readonly WorkloadPod[]): Promise<PersistentVolume[]> {
+    const reads = pods.flatMap(({ namespace, claims }) =>
+        claims.map(async (claim) => {
+            const name = await kube.storage.volumeOfClaim(namespace, claim);
+            const volume = name === undefined ? undefined : await kube.storage.volume(name);
+            return volume === undefined ? [] : [{ ...volume, claim: qualifiedName({ namespace, name: claim }) }];
+        }),
+    );
+    return (await Promise.all(reads)).flat();
+}
+
+/** Longhorn's and Rook's pods keep their data in `hostPath` or local volumes. */
+export async function hasLocalData(kube: Kube, pod: WorkloadPod): Promise<boolean> {
+    return pod.writesHostPath || (await volumesOf(kube, [pod])).some((volume) => isLocalTo(pod.nodeName ?? "", volume));
+}
+
+export interface Stranded extends StrandedVolume {
+    readonly what: string;
+}
+
+export interface Stranding {
+    readonly stranded: readonly Stranded[];
+    /** The other leaving Nodes that have such volumes. */
+    readonly alsoOn: readonly string[];
+}
+
+/** `leaving`: the other Nodes that do not remain. */
+export async function findStranded(kube: Kube, nodeName: string, leaving: readonly string[] = []): Promise<Stranding> {
+    const pinned = (await kube.storage.volumes()).filter(
+        ({ isHostPath, nodeTerms }) => isHostPath || nodeTerms.length > 0,
+    );
+    const nodes = pinned.length === 0 ? [] : await kube.nodes();
+    const node = nodeNamed(nodes, nodeName);
+    if (node === undefined) return { stranded: [], alsoOn: [] };
+    const pods = await kube.workloads.podsOn(nodeName);
+    const volumes = [...new Map([...pinned, ...(await volumesOf(kube, pods))].map((one) => [one.name, one])).values()];
+    const others = nodes.filter((one) => one !== node);
+    const facts: VolumeFacts = { node, pods, volumes, remaining: others.filter(({ name }) => !leaving.includes(name)) };
+    const reader = new WorkloadReader(kube.workloads);
+    const stranded = strandedVolumes(facts).map(async (volume) => {
+        const workload = volume.pod && (await reader.workloadOf(volume.pod));
+        return { ...volume, what: describeStranded(volume, nodeName, workload && workloadName(workload)) };
+    });
+    const orphans = volumes.filter(
+        (one) => one.claim !== undefined && !facts.remaining.some((other) => isPinnedTo(other, one)),
+    );
+    const alsoOn = others.filter((other) => orphans.some((volume) => isPinnedTo(other, volume)));
+    return { stranded: await Promise.all(stranded), alsoOn: alsoOn.map(({ name }) => name) };
+}
+
+/** Refuses a replacement that would strand a volume. Any other removal names the volume in a warning. */
+export const checkVolumes = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.api,
+    async (operation: Operation & Pick<HostOperation, "isDryRun">) => {
+        const { cluster, handover, inputs, log, nodeName, progress } = operation;
+        const found = await findStranded(cluster.kube, nodeName, leavingNames(operation));
+        // The zone of a successor that has not joined is unknown.
+        const stranded = found.stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
+        const isGuarded = protectsWorkloads(handover) && handover.kind !== "shrink" && inputs.drain.enabled;
+        if (isGuarded && !isWaived(operation)) await requirePermission(operation, { ...found, stranded });
+        for (const { what } of stranded)
+            log.warn(operation.isDryRun === true ? wouldStrand(what) : `the removal strands data: ${what}`);
+        progress.lostClaims = stranded.map(({ claim }) => claim);
+    },
+    { retriesApi: true },
+);
+
+/** A dry run does not know the Nodes that have yet to join. */
+export function wouldStrand(what: string): string {
+    return `a removal would strand data: ${what}; by default, a replacement is refused unless a new Node can use it`;
+}
+
+function leavingNames({ clusterFacts, inputs, departures }: Operation): string[] {
+    return (["worker", "controller"] as const)
+        .flatMap((kind) => leavingNodes(kind, clusterFacts, inputs.owner, departures()))
+        .map(({ nodeName }) => nodeName);
+}
+
+async function requirePermission(operation: Operation, { stranded, alsoOn }: Stranding): Promise<void> {
+    const { cluster, handover, inputs, nodeName } = operation;
+    const refuse = (what: readonly string[], advice: string): never => {
+        const others = alsoOn.length === 0 ? "" : ` and of ${shortList(alsoOn)}`;
+        const override = `To give up the volumes of ${nodeName}${others}, run ${overrideCommand(operation, [nodeName, ...alsoOn])}.`;
+        throw new RefusedError({
+            ...{ stage: STAGE, host: inputs.host, topic: "workloads" },
+            what: `it stays in the cluster, because ${shortList(what, undefined, "; ")}`,
+            advice: `${unchanged(operation.begunBefore)} ${advice} ${override}`,
+        });
+    };
+    const forbidden = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);
+    if (forbidden.length > 0) {
+        const isLocal = forbidden.some((one) => one.isLocal);
+        const fix = isLocal ? "Move the data and delete the claim" : "Add a node that the volume can attach to";
+        const standing = " If the application resynchronises from its peers, set `drain.deleteLocalData: true`.";
+        refuse(
+            forbidden.map(({ what }) => what),
+            `${fix}, or revert the change.${isLocal && handover?.isConfigurable === true ? standing : ""}`,
+        );
+    }
+    // The standing permission is for data that peers restore, so the peers must be complete.
+    const workloads = await new WorkloadReader(cluster.kube.workloads).count(stranded.flatMap(({ pod }) => pod ?? []));
+    const incomplete = workloads.filter((one) => lacksPeers(one, nodeName));
+    if (incomplete.length === 0) return;
+    refuse(
+        incomplete.map(
+            (one) => `${workloadName(one)} has a volume on ${nodeName}, and not all of its other replicas are Ready`,
+        ),
+        "Delete the claims and pods that have lost their Node, wait until they have resynchronised, then run `pulumi up` again.",
+    );
+}
