@@ -2,23 +2,23 @@ import { splitFlag } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * The flags with which a node's k0s takes part in an external cloud provider, given when it is installed, so that it is not
- * installed twice (MKE 4 "Add nodes", "Cloud provider reinstall"). Its Node carries the taint
- * `node.cloudprovider.kubernetes.io/uninitialized` until the provider has looked at it; Ready does not wait for that.
+ * Determines the cloud provider flags at install time, so that k0s need not be reinstalled for them (MKE 4 "Add nodes", "Cloud
+ * provider reinstall"). The Node keeps the taint `node.cloudprovider.kubernetes.io/uninitialized` until the provider has initialised
+ * it, but can be Ready before that.
  */
 export interface CloudProviderFacts {
-    /** `spec.cloudProvider.enabled` of MkeConfig: Kubernetes has had external providers only since 1.31. */
+    /** `spec.cloudProvider.enabled` of MkeConfig. Since Kubernetes 1.31, every provider is external. */
     readonly mke: boolean;
     /** argv of the helper's k0s. */
     readonly helperArgs: readonly string[];
     readonly role: Role;
-    /** What the program gives itself; its word counts. */
+    /** The user's flags, which take precedence. */
     readonly installFlags: readonly string[];
 }
 
-/** Of the kubelet (k0s 1.36.3: `--cloud-provider=external`). */
+/** k0s 1.36.3 passes this to the kubelet as `--cloud-provider=external`. */
 const KUBELET_FLAG = "--enable-cloud-provider";
-/** Of controllers: k0s's own provider, and its settings. */
+/** The controller flags for k0s's built-in cloud provider. */
 const K0S_PROVIDER_FLAGS = [
     "--enable-k0s-cloud-provider",
     "--k0s-cloud-provider-port",

@@ -12,7 +12,7 @@ interface NamedObjects extends Pick<ClusterFacts, "controlNodes"> {
     readonly etcdMembers: readonly Pick<EtcdMemberObject, "name" | "peerAddress">[];
 }
 
-/** Objects under the new node's names that belong to another machine (safety.md 5), a clause each. */
+/** Describes each object that has one of the new node's names but belongs to another machine (safety.md 5). */
 export function nameCollisions(
     host: HostFacts,
     { nodes, etcdMembers, controlNodes }: NamedObjects,
@@ -21,7 +21,8 @@ export function nameCollisions(
     const names = [nodeName, objectNameOf(host)];
     const addresses = addressesOf(host);
     const isElsewhere = (others: readonly string[]): boolean => others.length > 0 && !shareAddress(others, addresses);
-    // Its address is `spec.api.address`, which may be a balancer's (k0s 1.36.3, setup.go); k0s names both objects alike.
+    // A ControlNode's address is `spec.api.address`, which may be a load balancer's (k0s 1.36.3, setup.go), so also check the
+    // EtcdMember of the same name.
     const isMemberHere = (object: string): boolean =>
         etcdMembers.some(
             ({ name, peerAddress }) =>
@@ -40,7 +41,7 @@ export function nameCollisions(
     ];
 }
 
-/** A machine may be called anything; k0s would start there, and never register. */
+/** With an invalid node name, k0s would start but never register. */
 export function refuseName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
     const names = [nodeName, ...(role === "worker" ? [] : [objectNameOf(host)])];
     const wrong = names.find((name) => !NODE_NAME.test(name));
@@ -54,8 +55,8 @@ export function refuseName(host: HostFacts, nodeName: string, role: Role): Refus
 }
 
 /**
- * A copied disk brings the machine id along. By it machines are told apart, here (safety.md 4) and in the cluster, so two that live
- * may not share one. A Node that is not Ready may be this very machine's, from before it got another name and address.
+ * Refuses a host that shares its machine ID with a live node, as after cloning a disk. That ID identifies machines, both here
+ * (safety.md 4) and in the cluster. A NotReady Node is ignored, because it may be this machine under its previous name and address.
  */
 export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
     if (host.machineId === "") return undefined;
@@ -69,7 +70,7 @@ export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Re
     return twin === undefined ? undefined : twinRefusal(twin.name);
 }
 
-/** `name`: what the other machine is called. */
+/** `name`: the other machine's name or address. */
 export function twinRefusal(name: string): Refusal {
     return {
         ...refuse(

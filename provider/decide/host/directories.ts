@@ -7,20 +7,20 @@ import { markerOf } from "../state/identity";
 import { unitOf } from "../state/scenario";
 import { flagValue } from "../../model/flags";
 
-/** Where k0s keeps everything (k0s 1.36.3, pkg/constant). */
+/** k0s's default data directory (k0s 1.36.3, pkg/constant). */
 export const DATA_DIR = "/var/lib/k0s";
 
 /**
- * What k0s really runs with: what it says itself, or else what its service starts it with. undefined where neither of them is
- * there any more: then nothing is known, and nothing is compared.
+ * The directories that k0s actually uses, from its status or else its service's flags. Undefined if neither exists, in which case
+ * nothing is compared.
  */
 export function runningDirectories(host: HostFacts): Directories | undefined {
     return statedBy(host)[0]?.directories;
 }
 
 /**
- * safety.md 15: a reset empties the directories that the program names. Where k0s runs with others, it would leave the node's data
- * behind, with the cluster's keys, and empty somebody else's directory.
+ * A reset empties the directories in the inputs (safety.md 15). If k0s uses different ones, it would leave the node's data and the
+ * cluster's keys behind, and empty an unrelated directory.
  */
 export function refuseOtherDirectories({
     role,
@@ -49,7 +49,7 @@ export function refuseOtherDirectories({
     };
 }
 
-/** Why etcd's data may be in another place than k0s's, in a clause; undefined where they are not. */
+/** Why etcd's data may be outside k0s's data directory, or undefined if it cannot be. */
 export function etcdElsewhere({ etcdDatabase, etcdDirectories }: DataFacts): string | undefined {
     if (etcdDatabase || etcdDirectories?.length === 0) return undefined;
     return etcdDirectories === undefined
@@ -57,7 +57,7 @@ export function etcdElsewhere({ etcdDatabase, etcdDirectories }: DataFacts): str
         : `its k0s.yaml places the etcd data in ${etcdDirectories.join(", ")}`;
 }
 
-/** What lies in directories that a reset empties and was put there by neither k0s nor us, a clause each. */
+/** Describes the files that neither k0s nor pulumi-mke created, in the directories that a reset empties. */
 export function foreignContent({ data }: HostFacts): string[] {
     return [
         ...(data.foreign.length > 0 ? [`${data.dir} holds ${data.foreign.join(", ")}`] : []),
@@ -124,10 +124,10 @@ interface Difference {
     readonly program: string;
 }
 
-/** A controller that runs no kubelet has no root directory of it either, whatever its k0s says. */
+/** The kubelet root is ignored for a controller without a kubelet, whatever k0s reports. */
 function differences({ dir, kubeletRoot }: DataFacts, role: Role, running: Directories): Difference[] {
     const program: Directories = plain(dir, kubeletRoot ?? `${dir}/kubelet`);
-    // One that follows from the data directory is right as soon as that is.
+    // A default kubelet root is derived from the data directory, so correcting that fixes both.
     const follows = kubeletRoot === undefined && running.kubeletRootDir === `${running.dataDir}/kubelet`;
     const names = role === "controller" || follows ? (["dataDir"] as const) : (["dataDir", "kubeletRootDir"] as const);
     return names.flatMap((name) => {

@@ -2,9 +2,8 @@ import { valuesOf } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * Flags of `k0s install` without which a controller's etcd ends at once: it starts on 32-bit ARM only where the environment of
- * its service says so (etcd 3.6, `checkSupportArch`; observed.md 6). k0s writes the variable into a unit of systemd and a script of
- * OpenRC alike. What the program itself says of the variable counts.
+ * On 32-bit ARM, etcd exits immediately unless ETCD_UNSUPPORTED_ARCH is set (etcd 3.6, `checkSupportArch`; observed.md 6). Returns the
+ * `k0s install` flag that sets it, for both systemd and OpenRC. The user's own value takes precedence.
  */
 export function etcdArchitectureFlags(role: Role, arch: string, installFlags: readonly string[]): string[] {
     if (role === "worker" || arch !== UNSUPPORTED) return [];

@@ -3,8 +3,8 @@ import { wantedSum } from "../../model/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 
 /**
- * Paths where a file of ours is not as the program says: somebody changed it, its mode or its owner, or took it away, or a change of ours did not end. As with
- * flags, a node that was adopted has none of the program's files until that changes them.
+ * The managed files whose content, mode, owner or existence differs from the inputs, after a manual edit or an interrupted update. As
+ * with flags, an adopted node has no managed files until the input changes.
  */
 export function differingFiles(
     marker: HostMarker | undefined,

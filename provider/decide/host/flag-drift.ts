@@ -5,8 +5,8 @@ import { namesIn, normalFlags, splitFlag, valuesOf } from "../../model/flags";
 import { KUBELET_EXTRA_ARGS } from "./unit-flags";
 
 /**
- * What of the service's arguments is the program's, as it is spelled there: k0s rewrites some values when it is installed. To be
- * noted once it was given them, so that a later look can tell what somebody took out.
+ * The service's arguments that come from `installFlags`, as the service spells them, because `k0s install` rewrites some values. They
+ * are recorded in the marker, so that a refresh can detect their removal.
  */
 export function givenFlags(args: readonly string[], installFlags: readonly string[]): string[] {
     const ours = valuesOf(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
@@ -17,17 +17,17 @@ export function givenFlags(args: readonly string[], installFlags: readonly strin
     });
 }
 
-/** Names of flags of the program's that somebody took out of the service, or gave another value; never their values. */
+/** The names of managed flags that were manually removed or changed. Values are never returned. */
 export function lostFlags(
     marker: HostMarker | undefined,
     args: readonly string[] | undefined,
     installFlags: readonly string[],
 ): string[] {
-    // A change that did not end is drift of its own, and says nothing about anybody's hand.
+    // An interrupted update is reported as separate drift, and is no evidence of a manual edit.
     return marker?.operation === undefined ? missingFlags(marker, args, installFlags) : [];
 }
 
-/** The same where a change of ours may be the reason as well. */
+/** Like `lostFlags`, but includes differences that an interrupted update may have caused. */
 export function missingFlags(
     marker: HostMarker | undefined,
     args: readonly string[] | undefined,
@@ -40,10 +40,7 @@ export function missingFlags(
     return [...new Set(namesIn(lost))].filter((name) => named.includes(name));
 }
 
-/**
- * True where somebody took the program's variables from its service, or changed them. As with flags, a node that was adopted has
- * none of the program's until that changes them.
- */
+/** True if the service's managed environment was removed or changed. As with flags, an adopted node has none until the input changes. */
 export function missesEnvironment(
     marker: HostMarker | undefined,
     found: string | undefined,
@@ -54,9 +51,9 @@ export function missesEnvironment(
 }
 
 /**
- * What the program said before, as if it had not named yet what is missing, so that it is given back. A flag that the program
- * changes as well stays: that is a change already, and its old value tells which parts of a list are to go. `given`: the flags
- * of now, and those of a change that did not end.
+ * Drops the missing flags from the previous settings, so that the update adds them again. A flag that the inputs also change is kept:
+ * it is rewritten anyway, and its old value determines which list entries to remove. `given`: the current flags, and those of an
+ * interrupted update.
  */
 export function withoutMissing<S extends NodeSettings>(
     before: S,
@@ -70,7 +67,7 @@ export function withoutMissing<S extends NodeSettings>(
     return { ...before, installFlags: installFlags.filter((flag) => !unnamed.includes(splitFlag(flag).name)) };
 }
 
-/** The list of kubelet's arguments is everybody's: each part is its giver's. */
+/** Splits `--kubelet-extra-args`, because its entries can have different owners. */
 function inParts(args: readonly string[]): string[] {
     return args.flatMap((arg) => {
         const { name, value } = splitFlag(arg);

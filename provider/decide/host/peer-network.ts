@@ -1,17 +1,17 @@
 import { normalAddress } from "../../model/addresses";
 
 export interface PeerNetworkFacts {
-    /** All that the joining machine has. */
+    /** All addresses of the joining machine. */
     readonly addresses: readonly string[];
-    /** The one that its etcd and API server will use. */
+    /** The address that its etcd and API server will use. */
     readonly chosen: string;
-    /** Peers of the members that there are. */
+    /** The peer addresses of the existing members. */
     readonly peers: readonly string[];
-    /** Where the helper's API server is, and its etcd. */
+    /** The addresses of the helper's API server and etcd. */
     readonly helper: { readonly api: string | undefined; readonly peer: string | undefined };
 }
 
-/** What a person should know about the networks of a controller that joins, a clause each; all of it is allowed. */
+/** Informational notes about a joining controller's networks. None of them blocks the join. */
 export function peerNetworkNotes({ addresses, chosen, peers, helper }: PeerNetworkFacts): string[] {
     const networks = new Set(peers.map(networkOf));
     const closer = addresses.find((address) => networks.has(networkOf(address)));
@@ -35,7 +35,7 @@ export function peerNetworkNotes({ addresses, chosen, peers, helper }: PeerNetwo
     ];
 }
 
-/** A guess, as the probe does not tell prefixes: /24, and /64 for IPv6. */
+/** Assumes /24, or /64 for IPv6, because the probe does not report prefix lengths. */
 function networkOf(address: string): string {
     const normal = normalAddress(address);
     if (!normal.includes(":")) return normal.split(".").slice(0, 3).join(".");

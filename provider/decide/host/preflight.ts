@@ -2,7 +2,7 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Preflight, Role } from "../../model/inputs";
 import { isBeforeMinor } from "../../model/k0s-version";
 
-/** Of those MKE 4 supports and k0s runs on, by `ID` or `ID_LIKE` of os-release. */
+/** Distributions for MKE 4 and k0s, matched against `ID` and `ID_LIKE` of os-release. */
 const SUPPORTED_OS = [
     "ubuntu",
     "debian",
@@ -20,16 +20,13 @@ const SUPPORTED_OS = [
     "alpine",
 ];
 
-/** When a host was asked for its clock and when it had answered, by the API server's, milliseconds since 1970. */
+/** The API server's time before and after the host's clock was read, in Unix milliseconds. */
 export interface ClockLook {
     readonly asked: number;
     readonly answered: number;
 }
 
-/**
- * What keeps a host from becoming a node; empty when nothing does. Thresholds are the user's (`preflight`). Without a look at
- * the clocks they are not compared.
- */
+/** The reasons why a host cannot become a node, by the thresholds in `preflight`. Clock skew is checked only if `look` is given. */
 export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, look?: ClockLook): string[] {
     return [
         ...osProblems(host, preflight),
@@ -94,7 +91,10 @@ function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): s
     return [`cgroup v2 is required, found ${host.cgroupVersion === undefined ? "none" : "v1"}`];
 }
 
-/** Both clocks tell whole seconds, and the host answered at some moment of its look: only what is certain counts. */
+/**
+ * Both clocks report whole seconds, and the host's was read at an unknown point in the interval, so only the minimum possible skew
+ * counts.
+ */
 function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { asked, answered }: ClockLook): string[] {
     const behind = asked / 1000 - (clock + 1);
     const ahead = clock - (answered / 1000 + 1);

@@ -1,11 +1,11 @@
 import type { SelinuxRule } from "../../model/host";
 
-/** systemd may start programs from here with the labels they have anyway. */
+/** systemd may run binaries in these directories with their default labels. */
 const PROGRAM_DIRECTORIES = /^\/(usr\/(local\/)?)?s?bin\/[^/]+$/;
 
 /**
- * The labels that k0s asks for (its `docs/selinux.md`, 1.36), for the directories of this node. A program outside the usual
- * directories is labelled as one, so that systemd may start it.
+ * The labels that k0s requires (its `docs/selinux.md`, 1.36), for this node's directories. A binary outside the usual directories is
+ * labelled `bin_t`, so that systemd may run it.
  */
 export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
     const data = literal(dataDir);
@@ -23,7 +23,7 @@ export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
     ];
 }
 
-/** What is labelled anew by those rules; what is not there yet gets its label from its directory or later. */
+/** The paths to relabel. A path that does not exist yet inherits its directory's label or is relabelled later. */
 export function selinuxPaths({ dataDir, k0sPath }: NodePaths): string[] {
     return [k0sPath, `${dataDir}/bin`, `${dataDir}/containerd`, "/etc/cni", "/opt/cni"];
 }

@@ -2,8 +2,8 @@ import { splitFlag } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * Flags that all controllers of a cluster must share, with the page of the k0s documentation (v1.36.3) that says so. All other
- * flags are a node's own. Those of cloud providers: cloud-provider.ts.
+ * Flags that all controllers must share, each with its source in the k0s documentation (v1.36.3). All other flags are per node, except
+ * those in cloud-provider.ts.
  */
 const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
     // dynamic-configuration.md: "on every controller in the cluster"
@@ -12,20 +12,20 @@ const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
     "--feature-gates": { takesValue: true },
     // configuration.md, "Disabling controller components": each controller applies what it does not disable to the cluster
     "--disable-components": { takesValue: true },
-    // system-monitoring.md: what collects the metrics is the cluster's, and each controller has to feed it
+    // system-monitoring.md: the metrics collector is cluster-wide, and every controller must feed it
     "--enable-metrics-scraper": { takesValue: false },
-    // k0s-multi-node.md: "identical for all controller nodes"; whichever leads acts on the cluster with its own
+    // k0s-multi-node.md: "identical for all controller nodes"; the current leader's value applies to the whole cluster
     "--kube-controller-manager-extra-args": { takesValue: true },
 };
 
 export interface SharedFlagFacts {
     /** argv of the helper's k0s. */
     readonly helperArgs: readonly string[];
-    /** What the program gives itself; its word counts. */
+    /** The user's flags, which take precedence. */
     readonly installFlags: readonly string[];
 }
 
-/** Those that a joiner gets from the helper, for `k0s install`. */
+/** The shared flags that a joining controller inherits from the helper. */
 export function sharedFlags({ helperArgs, installFlags, role }: SharedFlagFacts & { readonly role: Role }): string[] {
     if (role === "worker") return [];
     const own = sharedIn(installFlags);
@@ -34,20 +34,22 @@ export function sharedFlags({ helperArgs, installFlags, role }: SharedFlagFacts 
     );
 }
 
-/** Names of those that a running controller and the helper have differently, where the program does not say so. */
+/** The names of shared flags that differ between a running controller and the helper, except those in `installFlags`. */
 export function differingFlags(ownArgs: readonly string[], { helperArgs, installFlags }: SharedFlagFacts): string[] {
     const [here, there, meant] = [sharedIn(ownArgs), sharedIn(helperArgs), sharedIn(installFlags)];
-    return Object.keys(SHARED).filter((name) => !meant.has(name) && inOneWord(here, name) !== inOneWord(there, name));
+    return Object.keys(SHARED).filter(
+        (name) => !meant.has(name) && normalizedValue(here, name) !== normalizedValue(there, name),
+    );
 }
 
-/** The order of a list says nothing, nor does a flag that is given twice; absent is off. */
-function inOneWord(flags: ReadonlyMap<string, readonly string[]>, name: string): string {
+/** Ignores order and duplicates, and treats `false` as absent. */
+function normalizedValue(flags: ReadonlyMap<string, readonly string[]>, name: string): string {
     const parts = (flags.get(name) ?? []).flatMap((value) => value.split(","));
     const isOff = parts.length === 1 && parts[0] === "false";
     return isOff ? "" : [...new Set(parts)].sort().join(",");
 }
 
-/** By name; a unit that somebody wrote may hold a value in a word of its own. */
+/** The values of the shared flags, by name. A hand-written unit may use `--flag value`. */
 function sharedIn(args: readonly string[]): ReadonlyMap<string, readonly string[]> {
     const found = new Map<string, readonly string[]>();
     args.forEach((arg, at) => {

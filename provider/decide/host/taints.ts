@@ -1,17 +1,17 @@
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { TAINTS_ANNOTATION } from "./names";
 
-/** What is to be written to the Node; undefined: nothing. */
+/** A patch for the Node. An undefined field needs no change. */
 export interface TaintsChange {
     readonly taints: readonly NodeTaint[] | undefined;
-    /** Of `TAINTS_ANNOTATION`. */
+    /** The new value of `TAINTS_ANNOTATION`; null deletes it. */
     readonly annotation: string | null | undefined;
 }
 
 /**
- * The Node's taints as the program wants them. Of those that it no longer names, only the program's own go: noted on the Node,
- * or named by it before (`previous`). `all`: every one that it names is set, as after a change of the input; without it, only
- * those that were on the Node before, because taking a node over must not evict its pods.
+ * Reconciles the Node's taints with the inputs. Only taints that are recorded on the Node or listed in `previous` are removed. With
+ * `all`, as after a change of the input, every wanted taint is set. Otherwise only those that the Node has or had are, because
+ * adoption must not evict pods.
  */
 export function taintsAfter(
     { taints: found, annotations }: Pick<NodeObject, "taints" | "annotations">,
@@ -22,25 +22,25 @@ export function taintsAfter(
     }: { readonly wanted: readonly string[]; readonly previous: readonly string[]; readonly all: boolean },
 ): TaintsChange {
     const noted = notedIn(annotations);
-    const isOurs = (taint: NodeTaint): boolean =>
+    const isManaged = (taint: NodeTaint): boolean =>
         all || noted.includes(identityOf(taint)) || found.some((one) => isSameTaint(one, taint));
-    const ours = wanted.map(parseTaint).filter(isOurs);
-    const identities = ours.map(identityOf);
+    const managed = wanted.map(parseTaint).filter(isManaged);
+    const identities = managed.map(identityOf);
     const earlier = [...noted, ...previous.map(parseTaint).map(identityOf)];
     const isKept = (taint: NodeTaint): boolean =>
         identities.includes(identityOf(taint))
-            ? ours.some((one) => isSameTaint(one, taint))
+            ? managed.some((one) => isSameTaint(one, taint))
             : !earlier.includes(identityOf(taint));
     const kept = found.filter(isKept);
-    const added = ours.filter((taint) => !kept.some((one) => isSameTaint(one, taint)));
-    const annotation = ours.length === 0 ? null : identities.join(",");
+    const added = managed.filter((taint) => !kept.some((one) => isSameTaint(one, taint)));
+    const annotation = managed.length === 0 ? null : identities.join(",");
     return {
         taints: kept.length === found.length && added.length === 0 ? undefined : [...kept, ...added],
         annotation: (annotations[TAINTS_ANNOTATION] ?? null) === annotation ? undefined : annotation,
     };
 }
 
-/** Taints of the program's that somebody took off the Node, or gave another value, a clause each. */
+/** Describes each managed taint that was removed from the Node or given another value. */
 export function taintDrift(node: NodeObject | undefined, wanted: readonly string[]): string[] {
     if (node === undefined) return [];
     const noted = notedIn(node.annotations);

@@ -2,30 +2,29 @@ import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
 import { namesIn, splitFlag, valuesOf } from "../../model/flags";
 
-/** What of them is in the command line of k0s's service. */
+/** The settings that appear in the k0s service's command line. */
 export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints">;
 
-/** What the service is to be started with. */
+/** The service's new command line. */
 export interface UnitChange {
     readonly args: readonly string[];
-    /** False where kubelet reads what changed only when it registers a fresh Node. */
+    /** False if only taints changed, which the kubelet reads only when it registers a new Node. */
     readonly needsRestart: boolean;
-    /** Flags that the program no longer names and that stay: their values in the unit are somebody else's. */
+    /** Flags that were removed from the inputs but stay, because the unit has a value that pulumi-mke did not set. */
     readonly kept: readonly string[];
 }
 
 const TAINTS = "--taints";
 export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
-/** `k0s install` writes these lists as one flag, whoever gave their parts: each part is its giver's. */
+/** `k0s install` merges each of these lists into one flag, so ownership is tracked per entry. */
 const SEPARATORS: Readonly<Record<string, string>> = { [TAINTS]: ",", [KUBELET_EXTRA_ARGS]: " " };
 /** They become lines of the unit, not arguments. */
 const ENVIRONMENT = ["--env", "-e"];
 
 /**
- * The arguments of the running service with the program's changes and no other: what somebody else put there stays, and so
- * do the token file, the directories and the cluster's own flags. `args`: argv without the program. `before`: what the program
- * may have set earlier; several where an earlier change did not end. A flag that the program names wins over any value that
- * is there; one that it names no longer goes only where its value is the program's.
+ * Applies a change of the inputs to the service's arguments, and keeps everything else: external edits, the token file, the
+ * directories and the cluster's flags. `args`: argv without the binary. `before`: the previous settings, several after an interrupted
+ * update. A changed flag overrides any existing value. A dropped flag is removed only if it still has the value from the inputs.
  */
 export function unitAfter(args: readonly string[], before: readonly UnitSettings[], after: UnitSettings): UnitChange {
     const earlier = before.map(flagsOf);
@@ -54,7 +53,7 @@ export function unitAfter(args: readonly string[], before: readonly UnitSettings
     };
 }
 
-/** Flags among these that no change of an installed service can carry out. */
+/** The changed flags that cannot be applied to an installed service. */
 export function unchangeableFlags(before: readonly UnitSettings[], after: UnitSettings): string[] {
     const hasChanged = (name: string): boolean =>
         before.some(({ installFlags }) => !isSame(valuesOf(installFlags, name), valuesOf(after.installFlags, name)));
@@ -65,12 +64,12 @@ function flagsOf({ installFlags, taints }: UnitSettings): string[] {
     return [...installFlags, ...(taints.length === 0 ? [] : [`${TAINTS}=${taints.join(",")}`])];
 }
 
-/** `k0s install` joins what was given twice. */
+/** `k0s install` joins the values of a repeated flag with commas. */
 function isSame(inUnit: readonly string[], given: readonly string[]): boolean {
     return inUnit.join(",") === given.join(",") && inUnit.length > 0 === given.length > 0;
 }
 
-/** In the place of the first of that name, else at the end. Left alone where it is there already, in whatever spelling. */
+/** Replaces the flag at its first position, or appends it. An equivalent existing value keeps its spelling. */
 function withValues(args: readonly string[], name: string, values: readonly string[]): readonly string[] {
     if (isSame(valuesOf(args, name), values)) return args;
     const flags = values.map((value) => `${name}=${value}`);

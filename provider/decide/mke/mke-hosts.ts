@@ -20,7 +20,7 @@ type Addresses = Pick<NodeInputs, "host"> & { readonly peerAddress?: string };
 type HostInputs = Addresses &
     Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags">;
 
-/** An entry as far as it is looked at; the rest of it is somebody else's business. */
+/** The fields of a `spec.hosts` entry that are read here. Other fields are left untouched. */
 interface Entry {
     readonly role?: unknown;
     readonly privateAddress?: unknown;
@@ -40,8 +40,8 @@ const PLAIN_CONTROLLER: HostsChange = {
 const NOT_LISTED: HostsChange = { kind: "nothing", why: "not listed" };
 
 /**
- * Appends the host, unless an entry of its address and role is there, whatever else that says. An entry of another role for
- * the same address is somebody's mistake: refused.
+ * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is listed with
+ * another role.
  */
 export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return PLAIN_CONTROLLER;
@@ -64,7 +64,7 @@ export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInput
     return { kind: "patch", operations };
 }
 
-/** Takes out the entries of that address and role, from the last, so that the others keep their places. */
+/** Removes the entries with this address and role, last first, so that the remaining indexes stay valid. */
 export function removeHost(
     hosts: readonly unknown[] | undefined,
     { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
@@ -79,9 +79,9 @@ export function removeHost(
 }
 
 /**
- * Brings `installFlags` of the entries of that address and role to what the program says now: the one field that it can change
- * on a node that stays. `before`: what it may have said earlier. Where the entry has what an add wrote, it gets what an add
- * would write; otherwise flags of others stay in it, as they stay in the service. What is not a list of flags is left alone.
+ * Updates `installFlags`, the only field that can change in place, in the entries with this address and role. `before`: the possible
+ * previous values. An entry that matches one is replaced. Otherwise externally added flags are kept, as in the service. A malformed
+ * value is left alone.
  */
 export function changeFlags(before: readonly (readonly string[])[]): DecideHosts {
     return (hosts, { role, installFlags, ...addresses }) => {
@@ -137,8 +137,8 @@ function isAddress(value: unknown, host: string): boolean {
 }
 
 /**
- * The program's; else that of an entry of the same role, else of any entry: clusters have one key as a rule. "" where the
- * entries do without. undefined: there is none to go by.
+ * `mke.keyPath`, or else the key path of an entry with the same role or of any entry, because clusters usually have one key. Returns
+ * "" if the entries use no key path, and undefined if there is no SSH entry to copy from.
  */
 function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): string | undefined {
     if (mke.keyPath !== undefined) return mke.keyPath;

@@ -4,18 +4,18 @@ import type { MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../mo
 export const MKE_NAMESPACES = ["mke", "k0rdent"] as const;
 
 /**
- * By this label a workload of those namespaces counts as MKE's: what MKE deploys, it deploys from charts, and charts set it.
- * Which label mkectl goes by is not documented.
+ * A workload in those namespaces counts as MKE's if it has this label, which MKE's Helm charts set. The label that mkectl uses is
+ * undocumented.
  */
 const MANAGED_BY = "app.kubernetes.io/managed-by";
 
-/** Conditions that say the operator is done, and conditions that say it is not, where an MkeConfig has them. */
+/** The optional MkeConfig conditions that show that the operator has finished, and that it is still working. */
 const DONE = new Set(["Ready", "Available"]);
 const BUSY = new Set(["Progressing", "Reconciling", "Upgrading"]);
 
 /**
- * The release that `spec.version` names: by `spec.version`, else by name. Names of objects cannot hold every version, so `v`,
- * case and separators do not count.
+ * Finds a release by its `spec.version`, or else by name. Object names cannot represent every version, so `v`, case and separators are
+ * ignored.
  */
 export function releaseFor(version: string, releases: readonly MkeReleaseObject[]): MkeReleaseObject | undefined {
     const wanted = plain(version);
@@ -32,7 +32,7 @@ function plain(version: string): string {
         .replace(/(^|-)v(?=\d)/, "$1");
 }
 
-/** What of MKE has not come to rest yet, a clause each; empty when its add-ons have scaled. */
+/** Describes each part of MKE that is still rolling out. Empty once its add-ons have scaled. */
 export function unsettled(config: MkeConfigObject | undefined, workloads: readonly WorkloadObject[]): string[] {
     return [...(config === undefined ? [] : configUnsettled(config)), ...workloads.flatMap(workloadUnsettled)];
 }
@@ -58,7 +58,10 @@ function workloadUnsettled(workload: WorkloadObject): string[] {
     return [`${namespace}/${name} has ${updated} of ${wanted} replicas updated, ${ready} ready, ${replicas} in total`];
 }
 
-/** What a redistribution restarts; what `kubectl rollout restart` would not restart, or has no pods, is left alone. */
+/**
+ * The workloads that a redistribution restarts. It skips those without pods, and those that `kubectl rollout restart` would not
+ * restart.
+ */
 export function redistributed(workloads: readonly WorkloadObject[]): WorkloadObject[] {
     return workloads.filter(
         ({ labels, paused, rolls, wanted }) => labels[MANAGED_BY] !== undefined && !paused && rolls && wanted > 0,

@@ -14,7 +14,7 @@ import type { RemovalSituation, RemovePlan } from "./plan-types";
 import { howToLeave, type LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
 
-/** What is to be done, before quorum is looked at. */
+/** The planned steps of a removal, before the quorum check. */
 export interface Course {
     readonly steps: RemoveSteps;
     readonly seen: Look | undefined;
@@ -22,7 +22,7 @@ export interface Course {
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
     readonly resumes?: OperationRecord;
-    /** Why its machine is not reset, where that is not known to be ours to lose. */
+    /** Why the host is not reset, if its data cannot be proven safe to erase. */
     readonly doubt?: Refusal;
 }
 
@@ -51,14 +51,14 @@ export function toPlan(situation: RemovalSituation, course: Course): RemovePlan 
                 : []),
             ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
         ],
-        lookAgain: doubt !== undefined || nodeStays || (!isOurOwnLeaving(situation) && mayPass(course)),
+        lookAgain: doubt !== undefined || nodeStays || (!hasInterruptedLeave(situation) && mayBeTransient(course)),
         ...defined({ resumes, doubt }),
     };
 }
 
 /**
- * Somebody may have reset the machine by hand: the document's rows for it know of no Node. One that was left stays NotReady, and
- * keeps later operations from starting. While a kubelet renews its Lease it may live elsewhere.
+ * Also deletes the Node of a manually reset host, which mkectl's scenarios omit. It would stay NotReady and block later operations. A
+ * Node whose Lease is still renewed may be alive on another machine.
  */
 function withLeftNode(
     situation: RemovalSituation,
@@ -70,24 +70,24 @@ function withLeftNode(
     return isOver ? { ...steps, deleteNode: true } : steps;
 }
 
-/** The Node's own machine answers, and has no k0s, however Ready the Node still is. */
+/** True if the Node's own machine is reachable and has no k0s service, even if the Node still appears Ready. */
 function hasNoKubelet(host: HostFacts | undefined, node: NodeObject): boolean {
     return host !== undefined && unitOf(host) === undefined && isVeryNodeOf(host, node);
 }
 
-function mayPass({ seen, verdict }: Course): boolean {
+function mayBeTransient({ seen, verdict }: Course): boolean {
     return seen === undefined ? verdict?.passing === true : isPassing(seen);
 }
 
-/** A k0s that idles after the leave we asked for looks like one that starts; our record tells that it never will. */
-function isOurOwnLeaving(situation: RemovalSituation): boolean {
+/** A k0s that idles after a requested leave looks as if it were starting. The operation's record shows that waiting is pointless. */
+function hasInterruptedLeave(situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
     return record !== undefined && record.kind !== "add";
 }
 
 function methodOf(situation: RemovalSituation, { verdict, resumes }: Course): LeaveMethod {
     const member = verdict?.member;
-    // What was interrupted once is not left to k0s a second time.
+    // An interrupted leave is finished directly instead of being delegated to k0s again.
     if (member === undefined || resumes !== undefined) return "member-remove";
     return howToLeave({
         ...countVoters(situation.cluster),
@@ -98,7 +98,7 @@ function methodOf(situation: RemovalSituation, { verdict, resumes }: Course): Le
     });
 }
 
-/** Its etcd answers, and so does its k0s, which would have to carry the leave out. */
+/** Both etcd and k0s must respond, because k0s performs the leave. */
 function isResponsive(host: HostFacts | undefined, { health }: Member): boolean {
     return health === "healthy" && (host === undefined || isHealthy(host));
 }

@@ -3,7 +3,7 @@ import type { VerdictReport } from "../state/etcd-verdict";
 import type { RemoveSteps } from "../tables/matrix";
 import { isRemoving, wasThereBefore } from "./plan-common";
 
-/** What is left to do in etcd, if the record accounts for the member and the object that are there. */
+/** The remaining etcd steps, if the operation's record accounts for the existing member and EtcdMember. */
 export function explainedBy(
     record: OperationRecord,
     { verdict, member, object }: VerdictReport,

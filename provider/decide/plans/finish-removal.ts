@@ -5,8 +5,8 @@ import type { Exempt } from "../state/cluster-health";
 import type { RemovePlan } from "./plan-types";
 
 /**
- * The member that an earlier run of this removal took out, which did not get to its end: a second interruption must find it
- * again, and what follows a change of members is still to be done. `found`: what the lock tells.
+ * The member that an interrupted run of this removal has already removed. It must stay recorded in case of another interruption, and
+ * the steps that follow a membership change are still due. `found`: the lock's record.
  */
 export function finishedLeave(
     found: OperationRecord | undefined,

@@ -115,7 +115,7 @@ function refuseAddress(node: FutureNode, earlier: readonly FutureNode[]): Refusa
     return { ...refuse(`${other.host.address} has the same address, ${peer.address}`, []), advice };
 }
 
-/** Asks what a join asks, of the objects that the earlier nodes will have. */
+/** Runs a join's name check against the objects that the earlier nodes will have. */
 function refuseTakenName({ host, inputs }: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
     const nodes = earlier
         .filter((node) => node.inputs.role !== "controller")

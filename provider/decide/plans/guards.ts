@@ -43,7 +43,7 @@ function conflictingVersions({ versions }: GuardFacts): Refusal | undefined {
     };
 }
 
-/** A stopped k0s never takes its step of a plan, and while the plan waits for it nothing here starts it. */
+/** A stopped k0s never performs its step of an autopilot plan, and pulumi-mke does not start it while the plan is unfinished. */
 function adviceFor(plans: readonly PlanObject[]): string {
     const [plan] = plans;
     if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";

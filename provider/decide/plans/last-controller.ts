@@ -16,8 +16,8 @@ export type LastRemoval =
     LeaveAlone | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
 
 /**
- * Whether the last controller may go, and the cluster with it (safety.md 24): ours, the only member, and asked for in so
- * many words. `otherNodes` must be gone before.
+ * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by this resource, be
+ * etcd's only member, and have the explicit opt-in. `otherNodes` must be removed first.
  */
 export function planEndOfCluster(
     situation: RemovalSituation,
@@ -46,9 +46,9 @@ export function planEndOfCluster(
 }
 
 /**
- * True for the machine of a last controller whose removal of ours was interrupted in its reset: our marker on the machine that state
- * knows says that the cluster ends, and its k0s neither runs nor could be started. Nobody is left to be asked, and nothing is left
- * to be done but the machine's side. One that can be started is: its cluster may have gone on, and have other controllers by now.
+ * True if the removal of the last controller was interrupted during its reset: the marker on the machine in state records the
+ * cluster's destruction, and k0s is neither running nor startable. Only the host's cleanup remains. A startable k0s is started
+ * instead, because its cluster may have continued and gained other controllers.
  */
 export function isAfterEnd(host: HostFacts, known: KnownController): boolean {
     const { clusterId, machineId, token } = known;
@@ -60,14 +60,14 @@ export function isAfterEnd(host: HostFacts, known: KnownController): boolean {
     return planLoneStart(host, known).kind !== "start";
 }
 
-/** The controller's own machine, with nothing of k0s or of ours left on it. */
+/** True for the controller's own machine once it has no k0s service, k0s data or marker. */
 export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "machineId">): boolean {
     return machineId === host.machineId && isUnclaimed(host);
 }
 
 /**
- * Whether the machine of a node whose cluster has ended is reset: only what is provably ours (safety.md 4). Our marker outlives a
- * `k0s reset`, and may stand beside a cluster that somebody made there since.
+ * Decides whether to reset a node whose cluster was destroyed. Ownership must be proven (safety.md 4). The marker survives `k0s
+ * reset`, so the host is also checked for a cluster that was installed since.
  */
 export function planAfterEnd(
     host: HostFacts,

@@ -7,7 +7,7 @@ import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 import { RESTORE_LONE_CONTROLLER, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
-/** What state knows of the controller and its cluster. */
+/** The controller and its cluster, as recorded in the state. */
 export interface KnownController {
     readonly token: string;
     readonly machineId?: string | undefined;
@@ -16,13 +16,12 @@ export interface KnownController {
     readonly caFingerprint?: string | undefined;
 }
 
-/** `wait`: it is started, and does not answer yet. */
+/** `wait`: the service is started, but does not respond yet. */
 export type LoneStart = { readonly kind: "start" | "wait" };
 
 /**
- * Whether the k0s of a controller may be started that nobody else can speak for (safety.md 13). One without its own data would
- * start a new cluster with the same CA, so all must be proven by its machine: it is the one in state and carries our mark, and
- * its database is that of the member in state.
+ * Decides whether to start a controller when no other controller is available (safety.md 13). Without its data it would create a new
+ * cluster with the same CA, so its machine ID, its marker and its database's member ID must all match the state.
  */
 export function planLoneStart(host: HostFacts, known: KnownController): LoneStart | Refusal {
     const busy = checkGuards({ host });
@@ -30,7 +29,7 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     const isActive = host.units.controller?.active === "active";
     const why = whyNotStarted(host, known);
     if (why !== undefined) {
-        // One that runs with its data elsewhere has them, and may have others behind it.
+        // A running controller with a custom data directory has its data, and may have peers.
         const isElsewhere = etcdElsewhere(host.data) !== undefined;
         if (isActive && isElsewhere) return withOthers(why);
         const refusal = refuse(why, [], "lone-controller");
@@ -46,7 +45,7 @@ export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { to
     return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }
 
-/** Most likely others are its majority: nothing of it may be given up. */
+/** The controller probably needs other members for quorum, so its data must not be abandoned. */
 function withOthers(why: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +

@@ -35,8 +35,8 @@ import { usesGoneController } from "./stranded";
 import { isOwnMember } from "../state/whose-member";
 
 /**
- * What to do to make a host the wanted node, or why not. In order: role, second cluster, scenario, verdict, matrix cell –
- * where the cell fails, our interrupted operation that explains the state –, ownership, names and addresses, quorum.
+ * Plans a join or an adoption, or refuses it. Checks, in order: role, second cluster, scenario, verdict, matrix cell, ownership, names
+ * and addresses, quorum. If the cell refuses, an interrupted operation that explains the state is resumed instead.
  */
 export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const wrong = refuseWrongHost(situation);
@@ -46,15 +46,15 @@ export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
     if ("what" in course) return refuseMovedController(situation.host, situation.cluster) ?? course;
     return (
-        refuseDoubt(situation, seen) ??
+        refuseHungEtcd(situation, seen) ??
         refuseJoin(situation, course) ??
-        refuseOthers(situation, course) ??
+        refuseConflicts(situation, course) ??
         refuseQuorum(situation, course) ??
         toPlan(situation, seen, course)
     );
 }
 
-/** What is to be done, before anybody's rights and the quorum are looked at. */
+/** The planned steps, before the ownership and quorum checks. */
 interface Course {
     readonly steps: AddPlan["steps"];
     readonly undo?: Undo;
@@ -64,14 +64,15 @@ interface Course {
 function chooseCourse(situation: AddSituation, seen: Look): Course | Refusal {
     const cell = cellFor(seen.scenario.scenario, seen.verdict?.verdict, kindOf(situation.role), "add");
     const record = recordFor(situation);
-    if (cell.action.kind === "add") return goOn(situation, seen, cell.action.steps, record ?? afterRestore(situation));
+    if (cell.action.kind === "add")
+        return continueJoin(situation, seen, cell.action.steps, record ?? afterRestore(situation));
     const resumed = record === undefined ? undefined : resume(situation, seen, record);
     return resumed ?? refuseCell(cell, seen);
 }
 
 /**
- * Our interrupted operation on this machine. A record in the lock names an address only, which may be another machine's by now:
- * what is on a machine is taken back, or gone on with, only where that is provably ours (safety.md 4).
+ * This resource's interrupted operation on the machine. The lock's record has only an address, which may have been reassigned, so an
+ * installation is resumed or rolled back only if its ownership is proven (safety.md 4).
  */
 function recordFor(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
@@ -89,27 +90,32 @@ function holdsK0s(host: HostFacts): boolean {
     return unitOf(host) !== undefined || hasK0sData(host);
 }
 
-/** A node that our own interrupted join has made is not adopted: what is left of the join is done (safety.md 11). */
-function goOn(situation: AddSituation, seen: Look, steps: AddSteps, record: OperationRecord | undefined): Course {
+/** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
+function continueJoin(
+    situation: AddSituation,
+    seen: Look,
+    steps: AddSteps,
+    record: OperationRecord | undefined,
+): Course {
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
-    if (cannotGoOn(situation)) return startOver(situation, record);
+    if (hasLostApiServer(situation)) return startOver(situation, record);
     const rest = restOfJoin(situation, seen);
     return rest === undefined ? { steps } : { steps: rest, resumes: record };
 }
 
-/** undefined: a controller whose member is not known, which has none to go on with. */
+/** Undefined for a controller without a known member, whose join cannot be continued. */
 function restOfJoin({ role }: AddSituation, { verdict }: Look): RestOfJoin | undefined {
     if (role === "worker") return { kind: "continue-worker" };
     return verdict?.member === undefined ? undefined : { kind: "continue-controller", own: verdict.member };
 }
 
-/** The controller that the worker was to join through was removed meanwhile, when nobody knew of the worker. */
-function cannotGoOn(situation: AddSituation): boolean {
+/** True if the worker's API server was removed before the worker had registered. */
+function hasLostApiServer(situation: AddSituation): boolean {
     const { host, cluster, nodeName } = situation;
     return nodeOf(host, cluster, nodeName)?.ready !== true && usesGoneController(situation);
 }
 
-/** The state as our own interrupted operation left it; undefined where the record does not explain it. */
+/** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
 function resume(situation: AddSituation, seen: Look, record: OperationRecord): Course | undefined {
     if (isOfAnotherCluster(seen.scenario.scenario)) return undefined;
     const removed = record.kind === "add" ? undefined : afterRemoval(situation, seen, record);
@@ -117,14 +123,14 @@ function resume(situation: AddSituation, seen: Look, record: OperationRecord): C
     return situation.role === "worker" ? startOver(situation, record) : afterJoin(situation, seen, record);
 }
 
-/** Our removal got as far as a blank host; the object of the member we removed is all that is left. */
+/** The interrupted removal has already reset the host. Only the removed member's EtcdMember remains. */
 function afterRemoval(situation: AddSituation, { verdict }: Look, record: OperationRecord): Course | undefined {
     if (holdsK0s(situation.host) || verdict?.member !== undefined || !isRemoving(record, verdict?.object?.memberId))
         return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
 }
 
-/** A join goes on by itself once its etcd was started; before that only taking it back and joining anew helps. */
+/** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
 function afterJoin(situation: AddSituation, seen: Look, record: OperationRecord): Course | undefined {
     // Scenario 9 computes no verdict for the matrix, yet a half-done join may have left a member.
     const verdict = seen.verdict ?? verdictOf(situation);
@@ -133,7 +139,7 @@ function afterJoin(situation: AddSituation, seen: Look, record: OperationRecord)
     if (wasThereBefore(record, verdict.member) || isTaken(verdict.member, situation)) return undefined;
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
     if (isStarted && unitOf(situation.host) !== undefined) {
-        // In scenario 9 nothing of it can be trusted, and nothing of it goes on by itself.
+        // In scenario 9 the installation cannot be trusted and makes no progress by itself, so it is not resumed.
         const rest = restOfJoin(situation, seen);
         return rest === undefined ? undefined : { steps: rest, resumes: record };
     }
@@ -141,7 +147,7 @@ function afterJoin(situation: AddSituation, seen: Look, record: OperationRecord)
     return { ...course, undo: { ...undo, member: verdict.member } };
 }
 
-/** One that has started is taken back, or gone on with, only where it is provably ours: the address may be another's by now. */
+/** A started member is resumed or rolled back only if its ownership is proven, because the address may have been reassigned. */
 function isTaken(member: Member, situation: AddSituation): boolean {
     return (
         member.name !== "" &&
@@ -154,14 +160,14 @@ function startOver({ host }: AddSituation, record: OperationRecord): Course & { 
     return { steps: { kind: "join", cleanStaleObject: false }, undo: { resetHost: holdsK0s(host) }, resumes: record };
 }
 
-/** An etcd that hangs may be a second cluster's: a removal may get by without knowing, an add does not (safety.md 2, 9). */
-function refuseDoubt({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
+/** A hung etcd may belong to a second cluster. A removal can proceed without knowing, but an add cannot (safety.md 2, 9). */
+function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
     if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.hangs}`];
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
-/** Only of a new resource: a node that was there is rebuilt. */
+/** Applies only to a new resource. A node that is already in the state is rebuilt. */
 function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
@@ -170,10 +176,10 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal
     };
 }
 
-function refuseOthers(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
+function refuseConflicts(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const owned = ownershipOf(situation);
-    // On a blank machine there is nothing to adopt, but a mark still says that somebody else counts on it.
+    // A blank host has nothing to adopt, but a foreign marker still shows that another resource claims it.
     const matters = steps.kind !== "join" || owned.whose === "other";
     if (matters && owned.decision === "refuse") return refuseOwner(owned);
     const misnamed = steps.kind === "restart" ? refuseOtherName(situation) : undefined;
@@ -187,7 +193,7 @@ function refuseOthers(situation: AddSituation, { steps, undo }: Course): Refusal
     if (unfit !== undefined) return unfit;
     const node = nodeOf(host, cluster, nodeName);
     if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
-    // The address is this host's, the machine is not; a Node whose kubelet is gone turns NotReady within a minute.
+    // The Node has this address but another machine ID. If its kubelet is gone, it turns NotReady within a minute.
     const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId}`];
     return refuse(`the name ${nodeName} is taken`, evidence, "name-taken", true);
 }
@@ -202,7 +208,7 @@ function refuseOwner({ why, advice }: AddPlan["ownership"]): Refusal {
     return { ...refuse(`the node is not owned by this resource: ${why}`, [], "other-owner"), ...defined({ advice }) };
 }
 
-/** A copied disk brings name and machine id along: the Node at another address is that of the machine it was copied from. */
+/** A cloned disk has the same host name and machine ID, so a Node at another address belongs to the original machine. */
 function copiedFrom({ host, cluster, nodeName, state }: AddSituation): string[] {
     const node = nodeOf(host, cluster, nodeName);
     if (node === undefined || node.addresses.length === 0) return [];
@@ -211,7 +217,7 @@ function copiedFrom({ host, cluster, nodeName, state }: AddSituation): string[] 
     return isOwn && !node.ready ? [] : [`Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`];
 }
 
-/** A node that is registered under another name is not mended by a restart: the name is what is wrong. */
+/** A restart cannot repair a node that is registered under another name. The input must be corrected. */
 function refuseOtherName({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
     const own = cluster.nodes.find((node) => isVeryNodeOf(host, node));
     if (own === undefined || own.name === nodeName) return undefined;
@@ -261,7 +267,7 @@ function toPlan(situation: AddSituation, seen: Look, { steps, undo, resumes }: C
             resumes === undefined || resumes.baseline.length === 0
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
-        // What is to be taken back goes on only where k0s still starts.
+        // A join that is to be rolled back can still progress only while k0s is starting.
         lookAgain: undo === undefined ? isPassing(seen) : seen.scenario.passing,
         ...defined({ undo, resumes }),
     };

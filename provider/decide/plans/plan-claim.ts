@@ -5,8 +5,8 @@ import type { LeaveAlone, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
 /**
- * safety.md 6, for a removal: a node that a newer resource of this state has claimed is left alone; one that somebody else
- * has claimed is not ours to remove. Our own token makes it ours, also where the owner was renamed.
+ * Checks ownership before a removal (safety.md 6). A node that a newer resource of this stack has claimed is left alone, and one with
+ * another owner is refused. A matching token proves ownership even if the owner was renamed.
  */
 export function checkClaim(
     situation: RemovalSituation,

@@ -26,8 +26,8 @@ import { checkRole } from "../state/role";
 import { isOfAnotherCluster, type ScenarioReport, scenarioOf } from "../state/scenario";
 
 /**
- * What stands before everything else: the role on the host (safety.md 3), its directories (15), then which etcd it serves (2). Of a host that
- * shows another cluster's CA the matrix itself says that it is another cluster's, and fails in every cell.
+ * The first checks of every plan: the host's role (safety.md 3), its directories (15) and its etcd cluster (2). A host with another
+ * cluster's CA is left to the matrix, which refuses it in every cell.
  */
 export function refuseWrongHost(
     situation: Pick<AddSituation, "role" | "host" | "cluster" | "targetEtcd">,
@@ -51,14 +51,14 @@ function refuseSecondCluster({
     }
     if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
     const missing = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
-    // Both were not asked at one moment: the controller that helps may have left etcd in between.
+    // The two were read at different times, and the helper may have left etcd in between.
     return refuse("the host's etcd belongs to a separate cluster", [found, missing], "second-cluster", true);
 }
 
-/** Scenario and verdict of a host that answers. */
+/** The scenario and verdict of a reachable host. */
 export interface Look {
     readonly scenario: ScenarioReport;
-    /** Only where the scenario asks for one. */
+    /** Undefined unless the scenario requires a verdict. */
     readonly verdict: VerdictReport | undefined;
 }
 
@@ -94,11 +94,11 @@ export function isPassing({ scenario, verdict }: Look): boolean {
     return scenario.passing || verdict?.passing === true;
 }
 
-/** A host whose etcd serves this cluster while the cluster does not list it: never "skip etcd" (safety.md 2). */
+/** Refuses a host whose etcd serves this cluster but is not a listed member. The etcd steps must never be skipped for it (safety.md 2). */
 export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
     if (targetEtcd === undefined || "hangs" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
-    // Which member it is, nobody can tell; the matrix itself fails.
+    // The member is ambiguous, which the matrix refuses anyway.
     if (verdict.several !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
     return refuse(
         "the host's etcd is running, but the cluster does not list it as a member",
@@ -118,7 +118,7 @@ export function refuseCell(cell: Cell, { scenario, verdict }: Look): Refusal {
     );
 }
 
-/** A verdict's own repair goes by address or name, which here fit more than one. */
+/** The verdict's own runbook section selects by address or name, which would be ambiguous here. */
 const TOPIC_OF_SEVERAL: Readonly<Record<NonNullable<VerdictReport["several"]>, Topic>> = {
     members: "ghost-member",
     objects: "unknown-state",
@@ -136,7 +136,7 @@ const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
     VerdictMemberLeftCRNeedsCleanup: "interrupted-removal",
 };
 
-/** Which section of the runbook tells more about a cell that fails. */
+/** The runbook section for a cell that refuses. */
 export function topicOf({
     scenario,
     verdict,
@@ -147,20 +147,20 @@ export function topicOf({
     const known = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
     if (known !== undefined) return known;
     if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return "member-on-wiped-host";
-    // Its k0s runs or its files are there, and etcd does not know it.
+    // k0s is installed on the host, but etcd does not list it.
     if (verdict === "VerdictClean" && scenario >= 2 && scenario <= 4) return "removed-out-of-band";
     return "broken-installation";
 }
 
 /**
- * An operation of ours that was interrupted on this node, by which it came or was to go: its record is in the marker or in the
- * lock (safety.md 11). A reinstall explains neither: it is not among them, and hides none of them.
+ * This resource's interrupted membership change, from the marker or the lock (safety.md 11). Records of reinstalls and upgrades are
+ * skipped: they explain no membership state, and must not hide a record that does.
  */
 export function interruptedOperation(search: RecordSearch): OperationRecord | undefined {
     return recordsOf(search).find(isOfMembership);
 }
 
-/** An earlier run of ours began anything on this node and did not end: what it changed may be changed still. */
+/** True if any earlier operation on this node was interrupted, so that its changes may still be in place. */
 export function hasBegunBefore(search: RecordSearch): boolean {
     return recordsOf(search).length > 0;
 }
@@ -169,7 +169,7 @@ type RecordSearch = Pick<RemovalSituation, "host" | "record" | "peerAddress" | "
     readonly inputs: Pick<PlanInputs, "owner" | "host">;
 };
 
-/** The host's own word first. */
+/** The marker's record comes before the lock's. */
 function recordsOf({ host, record, inputs, peerAddress, state }: RecordSearch): OperationRecord[] {
     const marker = host === undefined ? undefined : markerOf(host);
     const isOurs = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);
@@ -204,7 +204,7 @@ export function countVoters({ members }: Pick<ClusterFacts, "members">): {
     return { voters: voters.length, healthy: voters.filter((member) => member.health === "healthy").length };
 }
 
-/** What an addition to these members meets. */
+/** The input of `mayAdd` for these members. */
 export function additionTo(members: readonly Member[], maxControllers: number): MemberAddition {
     return {
         ...countVoters({ members }),
@@ -214,7 +214,7 @@ export function additionTo(members: readonly Member[], maxControllers: number): 
     };
 }
 
-/** What the removal of one of these members meets. */
+/** The input of `mayRemove` for one of these members. */
 export function removalOf(target: Member, members: readonly Member[], minControllers: number): MemberRemoval {
     return {
         ...countVoters({ members }),

@@ -37,9 +37,8 @@ import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
 import { isOwnMember } from "../state/whose-member";
 
 /**
- * How to take a node out, or why not. In order: whose it is now, which machine it is, role, second cluster, scenario,
- * verdict, matrix cell – where the cell fails, our interrupted operation that explains the state –, quorum, workers that
- * would be stranded.
+ * Plans a removal, or refuses it. Checks, in order: ownership, machine, role, second cluster, scenario, verdict, matrix cell, quorum,
+ * stranded workers. If the cell refuses, an interrupted operation that explains the state is resumed instead.
  */
 export function planRemove(situation: RemovalSituation): RemovePlan | LeaveAlone | Refusal {
     const claim = checkClaim(situation, nodeObject(situation));
@@ -56,7 +55,8 @@ function fromHost(situation: RemovalSituation & AddSituation): Course | Refusal 
     if (!("scenario" in seen)) return seen;
     const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
     if ("what" in course) return course;
-    const certain = refuseTaken(situation, course) ?? withoutDoubt(situation, withinRights(situation, course));
+    const certain =
+        refuseTaken(situation, course) ?? skipResetIfInDoubt(situation, skipHostUnlessOwned(situation, course));
     return "what" in certain ? certain : refuseCleaning(situation, certain);
 }
 
@@ -65,7 +65,7 @@ function refuseTaken(situation: AddSituation, { steps, verdict }: Course): Refus
     return refuseOthersMember(situation, verdict.member, verdict.evidence);
 }
 
-/** The last look at what is in the directories before they are emptied (safety.md 15). */
+/** The final check of the directories' content before they are emptied (safety.md 15). */
 function refuseCleaning({ host }: AddSituation, course: Course): Course | Refusal {
     const cleans = course.touchesHost && course.steps.machine !== "none";
     return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? course;
@@ -83,9 +83,8 @@ function chooseCourse(situation: RemovalSituation & AddSituation, seen: Look): C
 }
 
 /**
- * A leave that we asked for and that never ended is done by ID now, not waited for again (safety.md 11); an object of ours that
- * k0s never updates is deleted in the end. Our mark on the object tells our own request from somebody else's, which is waited
- * for, however often this removal is run.
+ * Finishes an interrupted leave by member ID instead of waiting again (safety.md 11), and eventually deletes an EtcdMember that k0s
+ * never updates. This requires pulumi-mke's annotation on the object. Another client's leave request is awaited in every retry.
  */
 function finishLeave(course: Course, record: OperationRecord | undefined): Course {
     const { steps, verdict } = course;
@@ -96,7 +95,7 @@ function finishLeave(course: Course, record: OperationRecord | undefined): Cours
     return steps.leave === "wait-joined-false" ? { ...course, resumes: record } : course;
 }
 
-/** The state as our own interrupted operation left it; undefined where the record does not explain it. */
+/** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
 function resume(
     situation: RemovalSituation,
     { scenario, verdict: computed }: Look,
@@ -113,18 +112,18 @@ function resume(
     return etcd === undefined ? undefined : { verdict, steps: { ...base, ...etcd } };
 }
 
-/** safety.md 4: on a machine that is not ours nothing is written. */
-function withinRights({ host, state, cluster }: AddSituation, course: Course): Course {
+/** Nothing is written to a machine that this resource does not own (safety.md 4). */
+function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: Course): Course {
     const { ours, why } = isOurs(host, state, cluster.helper);
     if (ours || course.steps.machine === "none") return { ...course, touchesHost: ours };
     return withoutHost(course, `${host.address} is neither stopped nor reset: ${why}`);
 }
 
 /**
- * Where the host's etcd may be a second cluster, its member leaves all the same, and its machine stays as it is: the removal ends
- * once k0s is stopped there. Until then the Node stays too, whose kubelet lives.
+ * If the host's etcd may be a second cluster, its member is still removed, but the host is not reset. The removal completes once k0s
+ * is stopped there. Until then the Node stays too, because its kubelet is running.
  */
-function withoutDoubt(situation: AddSituation, course: Course): Course | Refusal {
+function skipResetIfInDoubt(situation: AddSituation, course: Course): Course | Refusal {
     const member = course.verdict?.member;
     const doubt = course.steps.machine === "none" ? undefined : doubtOf(situation, member);
     if (doubt === undefined) return course;
@@ -142,13 +141,13 @@ function withoutHost(course: Course, note: string): Course {
     };
 }
 
-/** Without the host only the cluster's side is done. */
+/** Plans a removal from the cluster only, without access to the host. */
 function fromCluster(situation: RemovalSituation): Course | Refusal {
     const { host, role, cluster } = situation;
-    // Another machine may have the address now; its own addresses say nothing about the node that was there.
+    // Another machine may have the address now, and its facts do not apply to the original node.
     const alone = { ...situation, host: undefined };
     const verdict = verdictOf(alone);
-    const stranger = refuseStranger(situation, verdict);
+    const stranger = refuseForeignMember(situation, verdict);
     const member = role === "worker" || stranger !== undefined ? undefined : verdict.member;
     const life = lifeOf({ node: nodeObject(alone), member }, cluster);
     // A node that joined at the same address after the restore has a member or a Node, and needs its own permission.
@@ -165,8 +164,8 @@ function fromCluster(situation: RemovalSituation): Course | Refusal {
     return withoutHost(course, `${why}: removing the node from the cluster without resetting the host`);
 }
 
-/** The member at the node's address may be somebody else's by now. */
-function refuseStranger(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
+/** The member at the node's address may now belong to another node. */
+function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseNamesake(situation);
     if (situation.role !== "worker") return refuseOthersMember(situation, member, evidence);
     const isOthers = isOfAnotherMachine(member, situation);
@@ -174,8 +173,8 @@ function refuseStranger(situation: RemovalSituation, { member, evidence }: Verdi
 }
 
 /**
- * Earlier versions did not see the member of a controller that was named by another address than etcd's. A name proves nothing
- * (safety.md 5), and is reason enough not to leave a member behind.
+ * Earlier releases stored no member ID if `host` differed from the peer address. A matching name does not prove ownership (safety.md
+ * 5), but is reason enough to refuse rather than leave a member behind.
  */
 function refuseNamesake({ role, state, cluster, nodeName }: RemovalSituation): Refusal | undefined {
     if (role === "worker" || state?.memberId !== undefined) return undefined;
@@ -203,8 +202,8 @@ function refuseOthersMember(
 }
 
 /**
- * A k0s that cannot be asked counts as broken: scenario 6 of the document, less what would be done on the machine. Only one that
- * lives is drained first, because its pods end with its kubelet, and that with the leave (safety.md 4).
+ * Treats an unreachable host as scenario 6, without the steps on the host. Only a live node is drained first, because the leave stops
+ * its kubelet and with it the pods (safety.md 4).
  */
 function courseWithoutHost(situation: RemovalSituation, verdict: VerdictReport, { life }: Life): Course | Refusal {
     const cell = cellFor(6, verdict.verdict, kindOf(situation.role), "remove");
@@ -241,14 +240,14 @@ function refuseQuorum(situation: RemovalSituation, { steps, verdict }: Course): 
 
 function refuseStranding(situation: RemovalSituation, { verdict }: Course): Refusal | undefined {
     const { inputs, cluster, peerAddress } = situation;
-    // A controller that is dead or gone strands nobody any more.
+    // Removing a controller that is already dead or gone cannot strand a worker.
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
     const own = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
     const stranded = strandedWorkers(cluster, subjectAddresses(situation), accessWithout(own, situation), own);
     if (stranded.length === 0) return undefined;
     return {
         ...refuse("workers would lose API access if this controller were removed", stranded, "stranded-workers"),
-        // They may have been marked, or be gone, a moment later.
+        // Other operations of this run may soon annotate or remove these workers.
         passesWithOthers: true,
         advice: NOT_BEGUN_ADVICE,
     };

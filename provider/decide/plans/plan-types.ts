@@ -9,7 +9,7 @@ import type { LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded";
 
-/** Everything a decision is made on: found by one look at a host and a cluster, plus what state and program say. */
+/** The input of a plan: one probe of the host, one read of the cluster, the state and the inputs. */
 export interface AddSituation extends ApiAccess {
     readonly role: Role;
     readonly host: HostFacts;
@@ -18,7 +18,7 @@ export interface AddSituation extends ApiAccess {
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
     readonly state?: KnownNode;
-    /** What the target's own etcd serves; undefined where it provably serves nothing (safety.md 2). */
+    /** The cluster that the target's etcd serves. Undefined if it is proven not to be running (safety.md 2). */
     readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
     /** Record found in the lock, in addition to the one in the host's marker (safety.md 11). */
     readonly record?: OperationRecord | undefined;
@@ -31,7 +31,7 @@ export interface AddSituation extends ApiAccess {
 export type RemovalSituation = Omit<AddSituation, "host"> & {
     /** undefined: unreachable. */
     readonly host: HostFacts | undefined;
-    /** Why it is unreachable, where that is a host key other than the program's `connection.hostKey`. */
+    /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
     readonly otherHostKey?: string;
     /** Tokens that creates of this process wrote: a newer owner of the node that this delete must leave alone. */
     readonly tokensOfThisProcess?: readonly string[];
@@ -39,33 +39,33 @@ export type RemovalSituation = Omit<AddSituation, "host"> & {
 
 export interface TargetEtcd {
     readonly clusterId: bigint;
-    /** undefined where it cannot tell: a learner does not list members. */
+    /** Undefined if unknown, because a learner cannot list members. */
     readonly memberIds: readonly bigint[] | undefined;
 }
 
-/** It may run, and it is not known which cluster it serves. */
+/** An etcd that may be running, but whose cluster is unknown. */
 export interface SilentEtcd {
-    /** Why it could not be asked, in a clause. */
+    /** Why it could not be queried. */
     readonly hangs: string;
 }
 
 /** The inputs that bear on a decision. */
 export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | "allowStrandedWorkers"> & {
-    /** Address the host is reached at: what a record in the lock names where the host itself does not answer. */
+    /** The SSH address, by which the lock's record is matched if the host is unreachable. */
     readonly host?: string;
     readonly minControllers: number;
     readonly maxControllers: number;
 };
 
 interface Decision {
-    /** undefined where the host did not answer or is another machine. */
+    /** Undefined if the host is unreachable or is a different machine. */
     readonly scenario: Scenario | undefined;
     readonly verdict: VerdictReport | undefined;
-    /** Said in the log: stages skipped and why, things left to the user. */
+    /** Log messages about skipped stages and about steps that are left to the user. */
     readonly notes: readonly string[];
-    /** Scenario or verdict may pass within seconds: look again for a bounded time before acting on it. */
+    /** The scenario or verdict may be transient, so recheck for a limited time before acting. */
     readonly lookAgain: boolean;
-    /** Our interrupted operation that explains the state; the steps are then the record's, not the matrix's. */
+    /** The interrupted operation that explains the state. The steps then follow from its record instead of the matrix. */
     readonly resumes?: OperationRecord;
 }
 
@@ -73,11 +73,11 @@ export interface AddPlan extends Decision {
     readonly kind: "add";
     readonly steps: AddSteps | RestOfJoin;
     readonly ownership: Ownership;
-    /** What a half-done join left, to be taken back before the steps. */
+    /** The leftovers of a partial join, which are rolled back before the steps. */
     readonly undo?: Undo;
 }
 
-/** A join of ours that was interrupted (no cell says so): see that the service runs, and wait as a join does. */
+/** Continues an interrupted join, which the matrix does not cover: ensures that the service runs, then waits as a join does. */
 export type RestOfJoin =
     { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly own: Member };
 
@@ -94,21 +94,21 @@ export interface RemovePlan extends Decision {
     readonly howToLeave: LeaveMethod;
     readonly member: Member | undefined;
     readonly object: EtcdMemberObject | undefined;
-    /** undefined where there is none, or where it is not to be deleted. */
+    /** The Node to delete, if any. */
     readonly node: NodeObject | undefined;
     readonly controlNode: ControlNodeObject | undefined;
     /** The Node of another machine that has the address now. */
     readonly successor: NodeObject | undefined;
     /** False: nothing is written to the host; `notes` says why. */
     readonly touchesHost: boolean;
-    /** The machine is not reset, and with that the removal fails in the end. */
+    /** Why the host is not reset. The removal ends with this refusal. */
     readonly doubt?: Refusal;
 }
 
-/** The node belongs to a newer owner made in this process: the delete does nothing. */
+/** A resource that this process created has claimed the node, so the delete does nothing. */
 export interface LeaveAlone {
     readonly kind: "leave-alone";
     readonly why: string;
-    /** A claim does not pass. */
+    /** An ownership claim is never transient. */
     readonly lookAgain: false;
 }

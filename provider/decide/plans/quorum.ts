@@ -3,7 +3,7 @@ import { counted } from "../../basics/text";
 import { majority } from "../../model/majority";
 import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
-/** How many of a cluster's voters count, and what the target is among them. */
+/** The vote counts for a removal, and the target's part in them. */
 export interface MemberRemoval {
     /** All voting members, the target included if it is one. */
     readonly voters: number;
@@ -12,7 +12,7 @@ export interface MemberRemoval {
     /** False for a learner. */
     readonly targetIsVoter: boolean;
     readonly targetHealthy: boolean;
-    /** Nobody could tell its health; false by default: one that is not healthy is known not to be. */
+    /** The target's health could not be determined. By default, a target that is not healthy is known to be unhealthy. */
     readonly targetUnknown?: boolean;
     readonly minControllers: number;
 }
@@ -33,31 +33,31 @@ export type Permission =
           readonly why: string;
           /** What to do first: a step, or the input to change. */
           readonly advice: string;
-          /** It is the program's limit, and no state that passes. */ readonly isLimit?: true;
+          /** The cause is a configured limit, not a transient state. */ readonly isLimit?: true;
       };
 
-/** `spec-leave`: k0s takes the member out itself. `member-remove`: etcd's MemberRemove through a survivor, by ID. */
+/** `spec-leave`: k0s removes the member. `member-remove`: etcd's MemberRemove by ID, through another controller. */
 export type LeaveMethod = "spec-leave" | "member-remove";
 
-/** For members that are not healthy. */
+/** Advice if other members are unhealthy. */
 export const MEND_OTHERS =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
 const BRING_BACK =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
     `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
-/** For the last one, whose cluster ends with it. */
+/** Advice for the last controller, whose removal destroys the cluster. */
 export const END_OR_ADD =
     'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a ' +
     "standalone resource), run `pulumi up` to store the setting, then remove it. To keep the cluster, add another controller first.";
-/** For a member that does not vote yet. */
+/** Advice for a member that is not yet a voter. */
 export const END_JOIN =
     "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
     "resource, or see the runbook.";
 
 export { majority };
 
-/** safety.md 8, removing. */
+/** The quorum rule for removing a member (safety.md 8). */
 export function mayRemove(removal: MemberRemoval): Permission {
     const { voters, healthy, targetIsVoter, targetHealthy } = removal;
     if (!targetIsVoter) return { ok: true };
@@ -74,7 +74,7 @@ export function mayRemove(removal: MemberRemoval): Permission {
     return no(`${count(healthy, voters)}: without this member etcd would lose its quorum`, MEND_OTHERS);
 }
 
-/** The program's limit counts controllers that work: whoever is known not to be healthy is none of them, and may go. */
+/** `minControllers` counts healthy controllers, so it never blocks the removal of one that is known to be unhealthy. */
 function belowMinimum(removal: MemberRemoval): Permission | undefined {
     const { voters, healthy, targetHealthy, targetUnknown = false, minControllers } = removal;
     if (!targetHealthy && !targetUnknown) return undefined;
@@ -93,7 +93,7 @@ function belowMinimum(removal: MemberRemoval): Permission | undefined {
         : undefined;
 }
 
-/** safety.md 8, adding. */
+/** The quorum rule for adding a member (safety.md 8). */
 export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }: MemberAddition): Permission {
     if (voters + 1 > maxControllers) {
         return limit(
@@ -113,9 +113,9 @@ export function outlivesOne({ voters, healthy }: Pick<MemberRemoval, "voters" | 
 }
 
 /**
- * safety.md 10: k0s takes the member out itself only where that is known to end well: a live voter with an object, an era
- * that removes before it stops or stops safely, and a quorum that holds even if the target stops before its removal is
- * committed (so never with two voters). Era A removes by name, once and without trying again; there it is done by ID too.
+ * Lets k0s remove the member only if that is known to be safe (safety.md 10): the target is a healthy voter with an EtcdMember, and
+ * quorum holds even if it stops before its removal is committed, which rules out two voters. In era A, k0s removes by name and never
+ * retries, so the member is always removed by ID.
  */
 export function howToLeave(
     removal: Omit<MemberRemoval, "minControllers"> & { readonly era: Era; readonly hasObject: boolean },

@@ -14,15 +14,15 @@ export interface RebuildRemoval {
     readonly removeFirst?: readonly DepartingNode[];
 }
 
-/** What the node is called, and where, once it is added again. */
+/** The node's name and address after it has rejoined. */
 export interface Again {
     readonly nodeName: string;
     readonly peerAddress: string;
 }
 
 /**
- * How to take out what is left of a node that is then added again under the same lock (safety.md 12), or why not. Refused as
- * well where the add would be refused afterwards: nothing is removed that could not come back. The machine may be a new one.
+ * Plans the removal of a node that then rejoins under the same lock, possibly on a new machine (safety.md 12). Refuses the rebuild if
+ * the host could not rejoin.
  */
 export function planRebuild(
     situation: RemovalSituation & { readonly host: HostFacts },
@@ -53,8 +53,8 @@ export function planRebuild(
 }
 
 /**
- * A controller whose etcd keeps its data in a directory of its own looks like one that lost them as soon as its k0s is stopped. They
- * may be there, or on a disk that is not mounted now, and taken out of etcd they are of no use to anybody.
+ * A stopped controller with a custom etcd data directory looks as if it had lost its data. The data may still exist, possibly on an
+ * unmounted disk, and would become useless once the member is removed.
  */
 function refuseDataElsewhere({
     role,

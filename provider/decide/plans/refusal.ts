@@ -2,29 +2,29 @@ import { type MkeError, RefusedError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { defined } from "../../basics/defined";
 
-/** "Report, fail": nothing is changed. The caller throws `refusedBy` it. */
+/** A plan that changes nothing. The caller throws it with `refusedBy`. */
 export interface Refusal {
     readonly kind: "refuse";
     /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
     readonly what: string;
-    /** What was seen where, a clause each. */
+    /** The observations behind the refusal, one per line. */
     readonly evidence: readonly string[];
     readonly topic?: Topic;
-    /** True where the state may pass by itself within seconds: look again for a bounded time before believing it. */
+    /** The state may be transient, so recheck for a limited time before failing. */
     readonly lookAgain: boolean;
-    /** For how long at most, in seconds; default 30. */
+    /** The maximum seconds to recheck; default 30. */
     readonly lookAgainFor?: number;
-    /** Nothing that others do to the cluster meanwhile changes it: a limit that the program sets, a repair that nobody makes. */
+    /** No concurrent operation can resolve the cause, such as a configured limit or a repair that is not automatic. */
     readonly stands?: true;
-    /** It may pass with what other operations of this run do: they come first. */
+    /** Other operations of this run may resolve the cause, so they go first. */
     readonly passesWithOthers?: true;
-    /** An earlier run of ours began something on this node: that nothing was changed is true of this run alone. */
+    /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
     readonly begun?: boolean;
-    /** What to do now, where the runbook is not needed for it. */
+    /** The next step, if it needs no runbook. */
     readonly advice?: string;
-    /** The advice says itself whether anything was changed. */
+    /** The advice already states whether anything was changed. */
     readonly saysAll?: true;
-    /** What was being done, for the error; default `deciding`. */
+    /** The stage in the error message; default `planning the operation`. */
     readonly stage?: string;
 }
 
@@ -37,14 +37,13 @@ export function unchanged(begun: boolean): string {
     return begun ? "Nothing more was changed on this node." : "Nothing was changed on this node.";
 }
 
-/** True for the plan that says no. */
 export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
     return plan.kind === "refuse";
 }
 
 /**
- * For a controller that may not go before other nodes: Pulumi's engine starts removals in no order, and no more at a time than
- * `--parallel` says, so that they may wait for the very one that would wait for them.
+ * Advice for a controller that must be removed after other nodes. Pulumi starts deletes in arbitrary order and at most `--parallel` at
+ * once, so those nodes may be queued behind the controller that is waiting for them.
  */
 export const NOT_BEGUN_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +

@@ -9,7 +9,10 @@ import { isInstalledHere, nodeOf } from "../state/scenario";
 import { serverDrift } from "./stranded";
 import { taintDrift } from "../host/taints";
 
-/** Marks matter where there is a node that could be somebody else's (safety.md 6). */
+/**
+ * Checks the ownership markers and the Node's metadata. Applies only to an installed node, which could have another owner (safety.md
+ * 6).
+ */
 export function marksRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;
     const nothing: Repair = { ...QUIET, drift: [], action: "nothing" };
@@ -40,8 +43,8 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
 }
 
 /**
- * Somebody else's cordon is their business, and no drift. Our mark on a Node that is not cordoned means nothing, and goes before
- * a later cordon of somebody else's is taken for ours.
+ * An administrator's cordon is not drift. A cordon annotation on an uncordoned Node is stale, and must be removed before a later
+ * manual cordon is mistaken for pulumi-mke's.
  */
 function cordonDrift(node: NodeObject | undefined): string[] {
     if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];
@@ -50,7 +53,7 @@ function cordonDrift(node: NodeObject | undefined): string[] {
         : [`Node ${node.name} has a stale pulumi-mke cordon annotation`];
 }
 
-/** A Node that is missing has drift of its own. */
+/** A missing Node is reported separately. */
 function labelDrift(node: NodeObject | undefined, wanted: RepairSituation["labels"]): string[] {
     if (node === undefined) return [];
     const differing = Object.entries(wanted).filter(([key, value]) => node.labels[key] !== value);

@@ -14,18 +14,18 @@ export interface Repair {
     /** What differs from a healthy node, in sentences that stay the same while nothing changes. Empty: no drift. */
     readonly drift: readonly string[];
     readonly action: RepairAction;
-    /** Besides, the Node carries the cordon, or the mark of one, of a removal of ours that did not end. */
+    /** The Node also has the cordon, or the cordon annotation, of an interrupted removal. */
     readonly uncordon: boolean;
     /** The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
     readonly lostServer?: { readonly host: string; readonly port: number };
     /** The worker is healthy, and the redirect interrupts it. */
     readonly isPreventive?: true;
     readonly topic?: Topic;
-    /** The state may pass within seconds: look again for a bounded time before believing it. */
+    /** The state may be transient, so recheck for a limited time before acting. */
     readonly lookAgain: boolean;
     /** Seconds; default 30. */
     readonly lookAgainFor?: number;
-    /** What to do now, where the runbook is not needed for it. */
+    /** The next step, if it needs no runbook. */
     readonly advice?: string;
 }
 
@@ -39,27 +39,27 @@ export interface RepairSituation {
     readonly owner: string;
     /** The marks name a resource of this stack that has left the program. */
     readonly mayReclaim?: boolean;
-    /** What the program wants on the Node; other labels are nobody's business here. */
+    /** The wanted labels. The Node's other labels are ignored. */
     readonly labels: Readonly<Record<string, string>>;
-    /** Of these only those count that we are known to have set. */
+    /** Only taints that pulumi-mke is known to have set can drift. */
     readonly taints: readonly string[];
     readonly waitFor?: "ready" | "registered" | undefined;
-    /** The same: of these only those that the marker notes. */
+    /** Only flags that the marker records can drift. */
     readonly installFlags: readonly string[];
-    /** And again: only where the marker notes that its service was given them. */
+    /** Can drift only if the marker records that it was applied. */
     readonly environment: NodeInputs["environment"];
-    /** And again. */
+    /** Only files that the marker records can drift. */
     readonly files: NodeInputs["files"];
     readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
-    /** How its workers reach the API. */
+    /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departing?: readonly string[];
-    /** Found in the lock: what an earlier holder left unfinished (safety.md 11). */
+    /** The lock's record of an interrupted operation (safety.md 11). */
     readonly record?: OperationRecord | undefined;
 }
 
-/** Nothing besides: what most repairs have in common. */
+/** The defaults that most repairs share. */
 export const QUIET = { uncordon: false, lookAgain: false } as const;
 
 const VERDICT_WORDS: Readonly<Record<Verdict, string | undefined>> = {

@@ -68,7 +68,7 @@ function nodeRepair(
     return { drift, action, uncordon: false, ...(action === "fail" ? { topic } : {}) };
 }
 
-/** Its k0s may run with the old settings, with the new ones, or not at all; where it is gone, so is the question. */
+/** Finds drift in the settings. k0s may be running with the old or the new ones, or be stopped. Does not apply if it is uninstalled. */
 function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const nothing: Repair = { ...QUIET, drift: [], action: "nothing" };
     if (!isInstalledHere(scenario)) return nothing;
@@ -90,7 +90,7 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
     return drift.length === 0 ? nothing : { ...nothing, drift, action: "adopt" };
 }
 
-/** A record of ours comes before the table: a join is finished, a removal too where it cannot simply be forgotten. */
+/** An interrupted operation overrides the table. A join is finished, and so is a removal that has gone too far to be abandoned. */
 function finishing(
     situation: RepairSituation,
     row: RepairRow,
@@ -113,7 +113,7 @@ function actionOf(
     const unit = unitOf(host);
     // A controller without its database would start a new cluster with the same CA.
     if (unit === undefined || (kind === "controller" && !host.data.etcdDatabase)) return "rebuild";
-    // Its database is that of the member in state; another one at its address is not the one that would start.
+    // The database belongs to the member in state, so starting it would not start a different member at this address.
     const isOther =
         state.memberId !== undefined &&
         verdict?.member !== undefined &&
@@ -142,7 +142,7 @@ function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
         case 7:
             return [
                 serviceDrift(host),
-                ...(scenario === 7 && isExpected(host) ? [`Node ${nodeName} is not registered`] : []),
+                ...(scenario === 7 && expectsNode(host) ? [`Node ${nodeName} is not registered`] : []),
             ];
         case 9:
             return ["k0s is present on the host, but no cluster CA was found"];
@@ -151,8 +151,8 @@ function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
     }
 }
 
-/** A plain controller has no Node to miss. */
-function isExpected({ units }: HostFacts): boolean {
+/** A controller without a kubelet has no Node. */
+function expectsNode({ units }: HostFacts): boolean {
     return units.controller === undefined || runsWorker(units.controller);
 }
 

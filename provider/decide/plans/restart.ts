@@ -1,14 +1,17 @@
 import type { Member } from "../../model/cluster";
 import { countVoters } from "./plan-common";
 
-/** Whether a controller's k0s may be restarted for other settings, and what that costs. */
+/** Whether a controller may restart to apply new settings, and whether that interrupts the API. */
 export type Restart =
-    | { readonly ok: true; /** etcd has no quorum meanwhile, so nobody has an API. */ readonly withoutApi: boolean }
+    | {
+          readonly ok: true;
+          /** etcd has no quorum meanwhile, so the API is unavailable. */ readonly withoutApi: boolean;
+      }
     | { readonly ok: false; readonly why: string };
 
 /**
- * A restart that may as well wait: every other member must be a healthy voter, so that one at most is away at a time. With one
- * or two voters there is no quorum meanwhile, however it is done; the target itself may be broken, and this its mending.
+ * An optional restart requires all other members to be healthy voters, so that at most one is down at a time. With one or two voters,
+ * a temporary loss of quorum is unavoidable. The target itself may be unhealthy, because the restart may repair it.
  */
 export function mayRestart(members: readonly Member[], own: Member | undefined): Restart {
     if (own === undefined) return no("etcd does not list it as a member");

@@ -1,4 +1,4 @@
-/** What each host of a restore is to the backup's cluster. */
+/** Classifies the hosts of a restore by their relation to the backup's cluster. */
 import { shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";

@@ -44,7 +44,7 @@ export function serverDrift(host: HostFacts, node: NodeObject | undefined): stri
     return [`the kubelet uses API server ${actual}, but its Node is annotated with ${recorded}`];
 }
 
-/** An external address that is a controller's own is no balancer: workers use it as they would use the controller. */
+/** Ignores an external address that is the controller's own, because it is not a load balancer. */
 export function accessWithout(own: readonly string[], { apiAccess, externalAddress }: ApiAccess): ApiAccess {
     const isOwn = externalAddress !== undefined && shareAddress([externalAddress], own);
     return isOwn ? {} : defined({ apiAccess, externalAddress });
@@ -58,8 +58,8 @@ interface Dependent extends Pick<ApiAccess, "apiAccess"> {
 }
 
 /**
- * True for a worker whose kubelet was given the address of a controller that the cluster does not have any more: it never comes
- * back by itself. Only for clusters whose workers talk to a controller directly; a name is no proof.
+ * True if a worker's kubelet uses the IP address of a removed controller, from which it never recovers by itself. Applies only if
+ * workers connect to controllers directly. A host name is inconclusive.
  */
 export function usesGoneController({ role, host, cluster, apiAccess = "controllers" }: Dependent): boolean {
     if (role !== "worker" || apiAccess !== "controllers") return false;

@@ -1,17 +1,17 @@
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 
-/** A kubelet renews its Lease every 10 s: one that missed two of them is not known to live. */
+/** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
 const RENEWED_WITHIN = 20_000;
-/** Until then Kubernetes itself may not have noticed an end: a Node is Ready for 40–50 s after it (observed.md 5). */
-const ENDED_FOR = 60_000;
+/** Milliseconds until a silent kubelet counts as dead. Its Node stays Ready for 40–50 s after it stops (observed.md 5). */
+const DEAD_AFTER = 60_000;
 
-/** How long a life that stands against a removal is looked at again before it is believed, in seconds (safety.md 4). */
+/** Seconds for which signs of life are rechecked before they refuse a removal (safety.md 4). */
 export const LOOK_AGAIN_FOR_LIFE = 60;
 
 /**
- * Whether a node lives that cannot be asked itself. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is
- * proven healthy. `undecided`: neither, and it may have ended a moment ago.
+ * The liveness of an unreachable node. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is proven healthy.
+ * `undecided`: neither, but it has not been silent for long enough to count as dead.
  */
 export interface Life {
     readonly life: "alive" | "undecided" | "dead";
@@ -19,7 +19,7 @@ export interface Life {
     readonly why: string;
 }
 
-/** What the cluster has of a node; undefined where there is nothing. */
+/** A node's objects in the cluster, if they exist. */
 export interface Traces {
     readonly node: NodeObject | undefined;
     readonly member: Member | undefined;
@@ -30,20 +30,20 @@ export function lifeOf({ node, member }: Traces, cluster: Beats): Life {
         return { life: "alive", why: `the kubelet of Node ${node.name} renews its Lease` };
     }
     if (member?.health === "healthy") return { life: "alive", why: `its etcd member ${member.name} is healthy` };
-    if (node !== undefined && (node.ready || cluster.now - renewedAt(node, cluster) < ENDED_FOR)) {
+    if (node !== undefined && (node.ready || cluster.now - renewedAt(node, cluster) < DEAD_AFTER)) {
         return { life: "undecided", why: `the kubelet of Node ${node.name} is not yet confirmed to have stopped` };
     }
     return { life: "dead", why: "it has no running kubelet and no healthy etcd member" };
 }
 
-/** What state knows of a node. */
+/** A node as recorded in the state. */
 interface KnownMachine {
     readonly nodeName: string | undefined;
     readonly machineId?: string | undefined;
     readonly member: Member | undefined;
 }
 
-/** Of the machine that state knows: another one may have its name by now. */
+/** The liveness of the machine in state. Ignores a Node of the same name on another machine. */
 export function lifeOfKnown(
     { nodeName, machineId, member }: KnownMachine,
     cluster: Beats & Pick<ClusterFacts, "nodes">,
@@ -55,7 +55,7 @@ export function lifeOfKnown(
 
 type Beats = Pick<ClusterFacts, "heartbeats" | "now">;
 
-/** Its kubelet lives: only then can its pods end. */
+/** True if the kubelet is alive, without which evicted pods cannot terminate. */
 export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: Beats): boolean {
     return isRecent(renewedAt(node, cluster), cluster.now);
 }

@@ -1,17 +1,17 @@
 import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject } from "../../model/cluster";
 
-/** A controller that has left etcd, as far as it is known by then. */
+/** What is still known about a controller that has left etcd. */
 export interface Leaver {
     readonly memberId: bigint | undefined;
     readonly object: Pick<EtcdMemberObject, "lease"> | undefined;
-    /** Of its host, its objects and its Node. */
+    /** The names of its host, its k0s objects and its Node. */
     readonly names: readonly string[];
 }
 
 /**
- * Leases that its k0s has left in `kube-node-lease`: the one that its EtcdMember names. Where that names none, it is called after the
- * host or after the Node (observed.md 9). None that may be another member's.
+ * The controller's leftover Leases in `kube-node-lease`: the one that its EtcdMember names, or else those named after its host or Node
+ * (observed.md 9). Excludes any Lease that could be another member's.
  */
 export function leasesLeftBy({ memberId, object, names }: Leaver, cluster: ClusterFacts): string[] {
     const own = object?.lease === undefined ? names.map(leaseFor) : [object.lease];

@@ -8,7 +8,7 @@ import { minorOf } from "../../model/k0s-version";
 export type Era = "A" | "B" | "C";
 
 /** First patch of eras B and C on the release branches that changed midway. */
-const TURNS: Readonly<Record<number, { readonly b: number; readonly c: number }>> = {
+const FIRST_PATCHES: Readonly<Record<number, { readonly b: number; readonly c: number }>> = {
     34: { b: 4, c: Infinity },
     35: { b: 1, c: 5 },
     36: { b: 0, c: 1 },
@@ -19,8 +19,8 @@ export function eraOf(k0sVersion: string): Era {
     const version = minorOf(k0sVersion);
     if (version?.major !== 1) return "C";
     const { minor, patch } = version;
-    const turn = TURNS[minor];
-    if (turn === undefined) return minor < 34 ? "A" : "C";
-    if (patch >= turn.c) return "C";
-    return patch >= turn.b ? "B" : "A";
+    const first = FIRST_PATCHES[minor];
+    if (first === undefined) return minor < 34 ? "A" : "C";
+    if (patch >= first.c) return "C";
+    return patch >= first.b ? "B" : "A";
 }

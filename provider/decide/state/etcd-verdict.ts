@@ -6,14 +6,14 @@ import { describeMember } from "./cluster-health";
 import { cellFor } from "../tables/matrix";
 import { outcomeOf, strictest } from "../tables/strictest";
 
-/** On an EtcdMember: the ID (hex) we asked to leave. It outlives a revoked `spec.leave` (k0s#8141). */
+/** On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. It outlives a revoked `spec.leave` (k0s#8141). */
 export const LEAVE_ANNOTATION = "pulumi-mke/leave-member-id";
-/** On an EtcdMember: the ID (hex) that we saw gone from etcd. For k0s, which looks when the object changes; nothing is decided by it. */
+/** On an EtcdMember: the hexadecimal ID of a member that has left. It is written only to make k0s reconcile the object. */
 export const LEFT_ANNOTATION = "pulumi-mke/left-member-id";
 /** On an EtcdMember: the id of the operation that asked for the leave. */
 export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
 
-/** Whom a verdict is about. */
+/** The node that a verdict is about. */
 export interface Subject {
     /** Every address of the machine. */
     readonly addresses: readonly string[];
@@ -29,16 +29,16 @@ export interface VerdictReport {
     readonly member?: Member;
     readonly object?: EtcdMemberObject;
     readonly evidence: readonly string[];
-    /** True where every normal join or leave passes through it: look again for a bounded time before believing it. */
+    /** Every normal join or leave passes through this state, so recheck for a limited time before acting. */
     readonly passing?: boolean;
-    /** Of what there is more than one, so that none of them may be touched. */
+    /** Set if several members or objects match, in which case none of them may be changed. */
     readonly several?: "members" | "objects";
 }
 
 /**
- * Etcd's list (what counts) against the EtcdMember objects (what is intended): observed.md 13. A host has one member
- * and one object. Where more are found at its addresses, the strictest of their verdicts is given if it fails; otherwise
- * nobody can tell which of them is meant, which fails too.
+ * Compares etcd's authoritative member list with the EtcdMember objects, which express intent (observed.md 13). A host should have one
+ * of each. If several match its addresses, the result always refuses: the strictest verdict if that refuses, otherwise
+ * `VerdictUnknown`.
  */
 export function verdictFor(subject: Subject, cluster: ClusterFacts): VerdictReport {
     const members = cluster.members.filter((member) => isMemberOf(member, subject));
@@ -54,13 +54,13 @@ export function verdictFor(subject: Subject, cluster: ClusterFacts): VerdictRepo
     return { ...judge(one), evidence, ...one };
 }
 
-/** A member and the object that is about it. */
+/** A member and its EtcdMember object. */
 interface Pair {
     readonly member?: Member;
     readonly object?: EtcdMemberObject;
 }
 
-/** An object belongs to the member with its ID; where there is one of each, to that, whatever ID it has. */
+/** Pairs by member ID. A single member and a single object are paired even if their IDs differ. */
 function pairsOf(members: readonly Member[], objects: readonly EtcdMemberObject[]): readonly [Pair, ...Pair[]] {
     const [member] = members;
     const [object] = objects;
@@ -77,7 +77,7 @@ function pairsOf(members: readonly Member[], objects: readonly EtcdMemberObject[
     return [first, ...others];
 }
 
-/** In which cell the verdicts are compared: one where only the six fail that fail everywhere. */
+/** Verdicts are ranked in this matrix cell, because it refuses only the six verdicts that every cell refuses. */
 const COMPARED_IN = [6, "remove"] as const;
 
 function judgeSeveral(pairs: readonly [Pair, ...Pair[]]): Judgement {
@@ -93,7 +93,7 @@ function judge({ member, object }: Pair): Judgement {
     return member === undefined ? judgeAbsent(object) : judgePresent(member, object);
 }
 
-/** True where `LEAVE_ANNOTATION` names the ID the object carries now: the leave was ours, and of this incarnation. */
+/** True if `LEAVE_ANNOTATION` has the object's current member ID, so that pulumi-mke requested this member's leave. */
 export function leaveWasOurs({ annotations, memberId }: Pick<EtcdMemberObject, "annotations" | "memberId">): boolean {
     return memberId !== undefined && memberIdIn(annotations[LEAVE_ANNOTATION]) === memberId;
 }
@@ -113,7 +113,7 @@ function judgePresent(member: Member, object: EtcdMemberObject | undefined): Jud
     return { verdict: "VerdictHealthy" };
 }
 
-/** Open rows of the derivation are answered by the verdict that fails. */
+/** Combinations that the specification leaves open get a verdict that refuses. */
 function judgeAbsent(object: EtcdMemberObject | undefined): Judgement {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (isUnwritten(object)) return { verdict: "VerdictCRStatusNeverWritten", passing: true };
@@ -134,12 +134,12 @@ function isMemberOf(member: Member, { addresses, memberId }: Subject): boolean {
     return member.id === memberId || shareAddress(member.peerHosts, addresses);
 }
 
-/** The member that state knows, found at an address that is not the subject's. */
+/** True if the member in state has an address that is not the node's. */
 function isElsewhere(members: readonly Member[], { addresses }: Subject): boolean {
     return members.some(({ peerHosts }) => !shareAddress(peerHosts, addresses));
 }
 
-/** By address and ID; an object found by name alone counts only where it says nothing of another address or ID. */
+/** Matches by address or member ID. A match by name alone counts only if the object has no peer address. */
 function objectsOf(
     { addresses, nodeName, hostName }: Subject,
     ids: readonly bigint[],

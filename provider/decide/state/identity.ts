@@ -15,8 +15,8 @@ export interface ClusterPins {
 }
 
 /**
- * Which cluster a host belongs to, by the CA it holds: a controller's in `pki/`, a worker's in `kubelet.conf`. An older k0s
- * (1.32 and before) left `pki/ca.crt` on workers too; it counts only where `kubelet.conf` says nothing.
+ * Identifies a host's cluster by its CA: in `pki/` on a controller, in `kubelet.conf` on a worker. k0s 1.32 and earlier also left
+ * `pki/ca.crt` on workers, which is used only if `kubelet.conf` has no CA.
  */
 export function whichCluster(host: HostFacts, { caFingerprint }: Pick<ClusterPins, "caFingerprint">): ClusterIdentity {
     const { pki, kubelet, unreadable } = host.ca;
@@ -25,13 +25,13 @@ export function whichCluster(host: HostFacts, { caFingerprint }: Pick<ClusterPin
     return unreadable ? "unreadable" : "none";
 }
 
-/** By what is installed, what runs and what etcd left: never by what somebody wants it to be. */
+/** Decided by the installed service, the running k0s and etcd's data, never by the declared role. */
 export function isController({ units, status, data }: HostFacts): boolean {
     if (units.controller !== undefined || data.etcdMember || data.etcdDatabase) return true;
     return status.state === "answers" && status.role === "controller";
 }
 
-/** safety.md 4: our marker, or our cluster's CA together with the machine id in state. */
+/** Ownership is proven by this resource's marker, or by the cluster's CA together with the machine ID in state (safety.md 4). */
 export function isOurs(
     host: HostFacts,
     state: KnownNode | undefined,
@@ -54,7 +54,7 @@ export function isOurs(
     };
 }
 
-/** True where state knows the machine and this is another one. */
+/** True if the state has a machine ID and the host's differs. */
 export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): boolean {
     const known = state?.machineId;
     return known !== undefined && known !== "" && host.machineId !== known;
@@ -71,15 +71,15 @@ export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefin
     return marker?.machineId === machineId ? marker : undefined;
 }
 
-/** Whose a node is, and what an add may do with it (safety.md 6). */
+/** Who owns a node, and what an add may do with it (safety.md 6). */
 export interface Ownership {
     readonly whose: "mine" | "unmarked" | "other";
-    /** `same`: the marks carry our token. `other`: they carry another one. `unknown`: nothing to compare. */
+    /** Whether the markers have this resource's token. `unknown`: there is nothing to compare. */
     readonly token: "same" | "other" | "unknown";
     readonly decision: "proceed" | "adopt" | "take-over" | "refuse";
     /** One clause for the log or the error. */
     readonly why: string;
-    /** Where a refusal has another way out than the runbook's. */
+    /** Set if a refusal has a remedy other than the runbook's. */
     readonly advice?: string;
 }
 
@@ -92,12 +92,15 @@ export interface Mark {
 
 export interface Claim {
     readonly owner: string;
-    /** Absent in a `create`, which makes its own. */
+    /** Absent in a `create`, which generates a new token. */
     readonly token?: string;
     readonly adopt: NodeInputs["adopt"];
 }
 
-/** Host marker and Node annotation against the claim. Our token makes a node ours even where the owner was renamed. */
+/**
+ * Compares the host's marker and the Node's annotations with the claim. A matching token proves ownership even if the owner was
+ * renamed.
+ */
 export function ownership(marker: Mark | undefined, annotation: Mark | undefined, claim: Claim): Ownership {
     const marks = [marker, annotation].filter(
         (mark): mark is Mark => mark?.owner !== undefined || mark?.token !== undefined,
@@ -140,7 +143,7 @@ function someoneElses({ owner, role }: Mark, claim: Claim): Ownership {
           };
 }
 
-/** A resource that the program renames, or moves into a component, is another one to Pulumi unless an alias says otherwise. */
+/** Without an alias, Pulumi treats a resource that was renamed or moved into a component as a new one. */
 function ownerAdvice(owner: string, kind: NodeKind | undefined, claiming: string): string {
     const { stack, parents, name } = partsOf(owner);
     const mine = partsOf(claiming);
@@ -164,7 +167,7 @@ function ownerAdvice(owner: string, kind: NodeKind | undefined, claiming: string
     return (
         `${intro} \`aliases: [{ name: ${quoted} }]\`, or after a move into a component ` +
         `\`aliases: [{ name: ${quoted}, parent: pulumi.rootStackResource }]\`. ${inComponent}` +
-        // That release wrote no components into its marks.
+        // The markers of release 0.1.0 do not include parent components.
         (mayBeThis ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.' : "")
     );
 }

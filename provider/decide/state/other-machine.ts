@@ -9,9 +9,9 @@ import { scenarioOf } from "./scenario";
 const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 /**
- * The machine was replaced behind our back. One that our own rebuild has claimed already is the node's from now on, and is judged
- * as such by `asOwn`; a blank one takes the place of the old node, of which only the cluster's side is left (safety.md 4). Never
- * while the old node lives: the address leads elsewhere then, and two machines would be one node.
+ * Handles a machine that was replaced outside Pulumi. If an interrupted rebuild has already claimed it, `asOwn` treats it as the
+ * node's machine. A blank machine replaces the old node, which is removed from the cluster only (safety.md 4). That is refused while
+ * the old node is alive, because two machines would then be one node.
  */
 export function forOtherMachine(situation: RepairSituation, asOwn: (situation: RepairSituation) => Repair): Repair {
     const { host, state, cluster, nodeName } = situation;
@@ -25,7 +25,7 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
     const verdict = verdictOf({ ...situation, host: undefined });
     const member = situation.role === "worker" ? undefined : verdict.member;
     const life = lifeOfKnown({ nodeName, machineId: state.machineId, member }, cluster);
-    if (life.life !== "dead") return waitForIts(life);
+    if (life.life !== "dead") return refuseWhileAlive(life);
     const row = repairRowFor(1, verdict.verdict, kindOf(situation.role));
     const inputs = { owner: situation.owner, host: host.address };
     const isExplained = interruptedOperation({ ...situation, host: undefined, inputs }) !== undefined;
@@ -34,7 +34,7 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
     return { ...failing([OTHER_MACHINE, ...etcdDrift(verdict.verdict)], row.topic), lookAgain: common.lookAgain };
 }
 
-function waitForIts({ life, why }: Life): Repair {
+function refuseWhileAlive({ life, why }: Life): Repair {
     const is = life === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
     return {
         ...failing([OTHER_MACHINE, `${is}: ${why}`], "living-node"),

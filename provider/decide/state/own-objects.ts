@@ -6,7 +6,7 @@ import { objectNameOf } from "../host/names";
 import type { RemovalSituation, AddSituation } from "../plans/plan-types";
 import { isNodeOf } from "./scenario";
 
-/** False for a host that does not answer, or is another machine by now: then only the cluster's side is done. */
+/** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
 export function hasHost(situation: RemovalSituation): situation is RemovalSituation & AddSituation {
     return situation.host !== undefined && !isOtherMachine(situation.host, situation.state);
 }
@@ -16,7 +16,7 @@ export function subjectAddresses({ host, peerAddress, state }: RemovalSituation)
     return [...new Set([normalAddress(peerAddress), ...own])];
 }
 
-/** The Node of that name, if it is this node's: by the machine that answers or that state knows, else by address. */
+/** The Node with this node's name, if it matches the host or the machine ID in state, or else the address. */
 export function nodeObject(situation: RemovalSituation): NodeObject | undefined {
     const { host, state, cluster, nodeName } = situation;
     const node = nodeNamed(cluster.nodes, nodeName);
@@ -28,8 +28,8 @@ export function nodeObject(situation: RemovalSituation): NodeObject | undefined 
 }
 
 /**
- * k0s names it after the host, as it does the EtcdMember, whose address is the peer's; its own may be a balancer's, or one that
- * moves between the controllers.
+ * Matches by the EtcdMember's name first, because k0s names both after the host. The ControlNode's own address may be a load
+ * balancer's or a floating IP.
  */
 export function controlNodeObject(situation: RemovalSituation): ControlNodeObject | undefined {
     const { host, nodeName, cluster } = situation;
