@@ -17,12 +17,8 @@ import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-v
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { waitForRotation } from "../stages/checks/rotation";
 import { takeBaseline } from "../stages/health/baseline";
-<<<<<<< Updated upstream
 import { hasUpgradeHooks } from "../stages/health/node-pods";
-import { hasHook, runAfterStart, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
-=======
 import { hasHook, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
->>>>>>> Stashed changes
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
 import { backUpBefore } from "../stages/membership/backup";
@@ -111,7 +107,7 @@ const openTurn = pipeline(({ inputs, hostFacts }: HostOperation, context: Update
 });
 
 const resumeService = pipeline((operation: HostOperation, context: UpdateContext) => {
-const { clusterFacts, hostFacts, nodeName } = operation;
+    const { clusterFacts, hostFacts, nodeName } = operation;
     // An interrupted turn or removal may have run `beforeStop`.
     const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
@@ -120,8 +116,9 @@ const { clusterFacts, hostFacts, nodeName } = operation;
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
         step(returnToService, {
- stopped: disrupts(context.sequence, "restart") || wasInterrupted ? operation : undefined,
- isDrained: !context.staysOpen && (context.drain || context.repair.uncordon || isTainted) }),
+            stopped: disrupts(context.sequence, "restart") || wasInterrupted ? operation : undefined,
+            isDrained: !context.staysOpen && (context.drain || context.repair.uncordon || isTainted),
+        }),
     ];
 });
 
@@ -138,13 +135,9 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
         // `afterUpgrade` may resume what `beforeUpgrade` has paused.
         !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
         waitForRotation,
-<<<<<<< Updated upstream
-        endsUpgrade && [hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)], completeUpgrade],
-=======
-        endsUpgrade && runAfterUpgrade,
- step(awaitReturn, holds.length > 0 || context.resumes),
- endsUpgrade && completeUpgrade,
->>>>>>> Stashed changes
+        endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)],
+        step(awaitReturn, holds.length > 0 || context.resumes),
+        endsUpgrade && completeUpgrade,
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseTurn, holds),
     ];

@@ -25,7 +25,11 @@ export function leave({ etcd, kube }: Scene): void {
 
 /** Removes c3 as the matrix has it for a healthy controller, with what is changed. */
 export function removeC3(world: Scene, change: Partial<ControllerRemoval> = {}): Promise<void> {
-    return removeController(world.operation, {
+    return removeController(world.operation, removalOfC3(world, change));
+}
+
+export function removalOfC3(world: Scene, change: Partial<ControllerRemoval> = {}): ControllerRemoval {
+    return {
         steps: HAPPY_CONTROLLER,
         howToLeave: "spec-leave",
         member: member("c3"),
@@ -34,7 +38,7 @@ export function removeC3(world: Scene, change: Partial<ControllerRemoval> = {}):
         controlNode: controlNode("c3"),
         host: world.operation,
         ...change,
-    });
+    };
 }
 
 /** Calls that delete c3's objects, and those that reset its machine. */

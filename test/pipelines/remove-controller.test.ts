@@ -43,8 +43,10 @@ describe("removing a controller", () => {
         assert.deepEqual(stagesOf(world), [
             "comparing versions",
             "checking the cluster",
+            "checking persistent volumes",
             "pre-operation backup",
             "recording the operation",
+            "noting the workloads",
             "cordoning",
             "draining",
             "waiting for volumes to detach",

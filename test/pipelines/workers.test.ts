@@ -219,7 +219,7 @@ describe("removing a worker", () => {
             await assert.rejects(remove(world), { name: "LockError" });
             assert.deepEqual(only(world.calls.slice(writes), "w1 service", "kube delete", "w1 reset"), []);
             assert.deepEqual(only(world.calls, "kube setUnschedulable w1 false"), []);
-            assert.match(world.lines.join("\n"), /Node w1 stays cordoned: holding the lock/);
+            assert.match(world.lines.join("\n"), /w1 could not be returned to service: holding the lock/);
         });
     });
 
@@ -255,7 +255,16 @@ describe("removing a worker", () => {
             await remove({ ...world, operation });
             assert.deepEqual(
                 during,
-                enabled ? ["recording the operation", "cordoning", "draining", "waiting for volumes to detach"] : [],
+                enabled
+                    ? [
+                          "checking persistent volumes",
+                          "recording the operation",
+                          "noting the workloads",
+                          "cordoning",
+                          "draining",
+                          "waiting for volumes to detach",
+                      ]
+                    : [],
             );
         }
     });

@@ -22,7 +22,9 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
 /** CSI drivers for local disks pin a volume with a label of their own, whose value is the Node's name. */
 export function isLocalTo(nodeName: string, { isHostPath, nodeTerms }: PersistentVolume): boolean {
     const pins = ({ key, operator, values }: Requirement): boolean =>
-        operator === "In" && values.length === 1 && (values[0] === nodeName || key === "kubernetes.io/hostname");
+        operator === "In" &&
+        values.length === 1 &&
+        (values[0] === nodeName || (key === "kubernetes.io/hostname" && nodeTerms.length === 1));
     return isHostPath || (nodeTerms.length > 0 && nodeTerms.every((term) => term.some(pins)));
 }
 
