@@ -6,25 +6,25 @@ import { tellingProgress } from "../basics/progress";
 const STAGE = "holding the lock";
 
 /**
- * Goes on only while the lock is still ours: an operation that slept through its lock's life changes nothing more when it
- * wakes up. An API that is away for a moment, as after a change of members, is waited for.
+ * Throws unless the lock is still held, so that a process that was suspended past its expiry changes nothing more. Waits out a brief
+ * API outage, as after a membership change.
  */
 export function proveLock(operation: Operation): Promise<void> {
-    return patiently(operation, () => operation.held.prove(), commandDeadline());
+    return withRetries(operation, () => operation.held.prove(), commandDeadline());
 }
 
-/** Before a join or a leave, which may take the API away: the lock outlives its holder for longer. With the same patience. */
+/** Extends the Lease before a join or leave, which may interrupt the API. Retries like `proveLock`. */
 export function stretchLock(operation: Operation, seconds = JOIN_LEASE_SECONDS): Promise<void> {
-    return patiently(operation, () => operation.held.stretch(seconds), commandDeadline());
+    return withRetries(operation, () => operation.held.stretch(seconds), commandDeadline());
 }
 
-/** After it, once the API is back. */
+/** Restores the normal duration once the API is available again. */
 export function shortenLock(operation: Operation): Promise<void> {
     const deadline = Deadline.afterSeconds(operation.inputs.timeouts.api, "timeouts.api");
-    return patiently(operation, () => operation.held.stretch(SHORT_LEASE_SECONDS), deadline);
+    return withRetries(operation, () => operation.held.stretch(SHORT_LEASE_SECONDS), deadline);
 }
 
-async function patiently({ cluster, log }: Operation, act: () => Promise<void>, limit: Deadline): Promise<void> {
+async function withRetries({ cluster, log }: Operation, act: () => Promise<void>, limit: Deadline): Promise<void> {
     await tellingProgress(log, STAGE, limit, (deadline) =>
         waitFor<true>({
             stage: STAGE,

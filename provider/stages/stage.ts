@@ -7,7 +7,7 @@ import type { LogLevel } from "../basics/log-levels";
 import { tellingProgress } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
-/** What a stage needs of what it works with. */
+/** The minimum context of a stage. */
 export interface Staged {
     readonly inputs: NodeInputs;
     readonly log: Log;
@@ -51,7 +51,7 @@ export interface SpecialEnd {
     readonly from: LogLevel | "warning";
 }
 
-/** What a stage says when it is over, e.g. `voter`; nothing means `done`. */
+/** A stage's result for the log, such as `voter`. The default is `done`. */
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most stages have nothing to add
 export type Outcome = string | SpecialEnd | void;
 
@@ -65,7 +65,7 @@ export function withWarning(text: string): SpecialEnd {
     return { text, from: "warning" };
 }
 
-/** What a stage found that its pipeline goes on with, and what it says. */
+/** A stage's return value for its pipeline, together with its outcome for the log. */
 export class Answer<T> {
     constructor(
         readonly value: T,
@@ -73,7 +73,7 @@ export class Answer<T> {
     ) {}
 }
 
-/** The end of a stage that its pipeline has a question for: `return answer(memberId, "voter")`. */
+/** Returns a value from a stage: `return answer(memberId, "voter")`. */
 export function answer<T>(value: T, outcome?: Outcome): Answer<T> {
     return new Answer(value, outcome);
 }
@@ -82,7 +82,7 @@ type End = Outcome | Answer<unknown>;
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- as a Promise has it
 type ValueOf<E extends End> = E extends Answer<infer T> ? T : void;
 
-/** What the body is given after the operation, less the deadline, which is the stage's own. */
+/** The body's parameters after the operation, without the deadline, which the stage supplies. */
 type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline] ? Args : Required<Rest>;
 
 interface StageOptions {
@@ -178,7 +178,7 @@ function outcomeOf(end: End): Outcome {
     return end instanceof Answer ? end.outcome : end;
 }
 
-/** The stage only where the condition holds; else it is left out, without a line. */
+/** Runs the stage only if the condition holds. Otherwise it is skipped without a log line. */
 export function onlyWhere<On, Args extends readonly unknown[]>(
     condition: (operation: On, ...args: Args) => boolean,
     run: Action<On, Args>,

@@ -4,7 +4,7 @@ import { nodeNamed } from "../../model/named";
 import { unavailableLimit } from "../../model/pool";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../host/names";
 
-/** Names of the pool's Nodes that are away, whoever took them: NotReady, or cordoned for an operation of ours. */
+/** The names of the pool's unavailable Nodes: NotReady for any reason, or cordoned by pulumi-mke. */
 export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
     return membersOf(pool, nodes)
         .filter(isAway)
@@ -12,8 +12,8 @@ export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
 }
 
 /**
- * How many nodes of the pool may be away at a time while this one is worked on. It may always be that is away already: whatever
- * brings it back, or takes it out for good, helps the others.
+ * How many of the pool's nodes may be unavailable while this one is changed. A node that is already unavailable is not limited,
+ * because repairing or removing it only helps the pool.
  */
 export function mostAway({ name, maxUnavailable }: PoolInputs, nodeName: string, nodes: readonly NodeObject[]): number {
     const own = nodeNamed(nodes, nodeName);

@@ -7,8 +7,8 @@ import { runsWorker } from "./role";
 import { isDown, unitOf } from "./scenario";
 
 /**
- * The name that a machine's k0s goes by, where that is not its Node's any more: it was renamed. Its kubelet may speak for the old
- * name only, by its certificate, so that from its next start on nothing keeps the Node alive and no new one comes.
+ * The name that k0s would register under, if a host rename has made it differ from the Node's. The kubelet's certificate covers only
+ * the old name, so after its next start it can neither update the Node nor register a new one.
  */
 export function renamedTo(host: Pick<HostFacts, "units" | "hostName">, nodeName: string): string | undefined {
     const { controller } = host.units;
@@ -17,12 +17,10 @@ export function renamedTo(host: Pick<HostFacts, "units" | "hostName">, nodeName:
     return name === nodeName ? undefined : name;
 }
 
-/** What became of it, in one clause. */
 export function describeRenamed(name: string, nodeName: string): string {
     return `the machine was renamed to ${name}, but its Node is ${nodeName}`;
 }
 
-/** How to mend it. */
 export function renamedAdvice(host: Pick<HostFacts, "units">, nodeName: string): string {
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
     return (
@@ -46,8 +44,8 @@ export function refuseRenamingRestart(
     return { ...refuse(what, [], "renamed-machine"), advice };
 }
 
-/** Waiting, starting and restarting are of no use to a Node whose machine is called otherwise. */
-const OF_NO_USE: readonly RepairAction[] = ["nothing", "wait-ready", "restart", "start", "adopt"];
+/** None of these actions can repair a Node whose host was renamed. */
+const INEFFECTIVE: readonly RepairAction[] = ["nothing", "wait-ready", "restart", "start", "adopt"];
 
 export function failRenamed(
     { host, nodeName }: RepairSituation,
@@ -55,7 +53,7 @@ export function failRenamed(
     { action, drift }: Pick<Repair, "action" | "drift">,
 ): Repair | undefined {
     const name = isDown(scenario) && unitOf(host) !== undefined ? renamedTo(host, nodeName) : undefined;
-    if (name === undefined || !OF_NO_USE.includes(action)) return undefined;
+    if (name === undefined || !INEFFECTIVE.includes(action)) return undefined;
     return {
         ...failing([describeRenamed(name, nodeName), ...drift], "renamed-machine"),
         advice: renamedAdvice(host, nodeName),

@@ -11,13 +11,13 @@ export type RoleVerdict =
           readonly ok: false;
           readonly why: string;
           readonly evidence: readonly string[];
-          /** The class and role that the host is; absent where it is none of them. */
+          /** Names the resource class and role that match the host, if any. */
           readonly advice?: string;
       };
 
 /**
- * safety.md 3: the role on the host against the role of the resource, before anything else. A worker pipeline on a controller
- * would leave a ghost in etcd; a controller pipeline on a worker would wipe somebody's workload.
+ * Compares the host's role with the resource's, before any other check (safety.md 3). A worker pipeline on a controller would leave a
+ * ghost member, and a controller pipeline on a worker would erase its workloads.
  */
 export function checkRole(wanted: Role, host: HostFacts, cluster: Pick<ClusterFacts, "members">): RoleVerdict {
     const evidence = wanted === "worker" ? controllerTraces(host, cluster) : workerTraces(host, wanted);
@@ -26,7 +26,7 @@ export function checkRole(wanted: Role, host: HostFacts, cluster: Pick<ClusterFa
     return { ok: false, why: `the resource is a ${wanted}, the host is not`, evidence, ...defined({ advice }) };
 }
 
-/** By its service and what its k0s says: data that etcd left make no node. */
+/** Uses only the service and k0s's status, because leftover etcd data does not make a host a node. */
 function adviceFor(wanted: Role, { units, status }: HostFacts): string | undefined {
     const found = roleOf(units, status);
     if (found === undefined) return undefined;
@@ -78,7 +78,7 @@ function workerTraces({ units, status }: HostFacts, wanted: Exclude<Role, "worke
     ];
 }
 
-/** A controller that runs workloads is another role than one that does not, and a single node can never be joined. */
+/** `controller` and `controller+worker` are different roles, and a single-node installation can never join a cluster. */
 function workloadTraces(
     unit: UnitFacts | undefined,
     status: HostFacts["status"],

@@ -11,15 +11,15 @@ import { runsWorker } from "./role";
 export interface ScenarioReport {
     readonly kind: "scenario";
     readonly scenario: Scenario;
-    /** The document's words for the scenario. */
+    /** mkectl's title for the scenario. */
     readonly title: string;
-    /** What was seen where, a clause each. */
+    /** The observations that led to it, one per line. */
     readonly evidence: readonly string[];
-    /** True where every start of k0s passes through it: look again for a bounded time before believing it. */
+    /** Every start of k0s passes through this state, so recheck for a limited time before acting. */
     readonly passing: boolean;
 }
 
-/** One of the 11 scenarios of the document; a combination that is not in its table is refused. */
+/** Classifies a host as one of the 11 scenarios in docs/node-matrix.md. Any other state is refused. */
 export function scenarioOf(host: HostFacts, cluster: ClusterFacts, nodeName: string): ScenarioReport | Refusal {
     const node = nodeOf(host, cluster, nodeName);
     const seen = { host, cluster, node, evidence: describe(host, cluster, node, nodeName) };
@@ -29,7 +29,7 @@ export function scenarioOf(host: HostFacts, cluster: ClusterFacts, nodeName: str
     return isInstalled(host) ? installed(seen) : notInstalled(seen);
 }
 
-/** Part of this cluster, and its k0s does not answer or its Node is not Ready or not there. */
+/** The host belongs to this cluster, but k0s does not respond, or its Node is NotReady or missing. */
 export function isDown(scenario: Scenario): boolean {
     return [3, 4, 6, 7].includes(scenario);
 }
@@ -44,7 +44,7 @@ export function isOfAnotherCluster(scenario: Scenario): boolean {
     return scenario === 5 || scenario === 8;
 }
 
-/** The Node of that name, if it is this machine's: by machine id, or by address where the machine was made anew. */
+/** The Node with this name, if it matches the host by machine ID, or by address for a reinstalled machine. */
 export function nodeOf(host: HostFacts, { nodes }: ClusterFacts, nodeName: string): NodeObject | undefined {
     const node = nodeNamed(nodes, nodeName);
     return node !== undefined && isNodeOf(host, node) ? node : undefined;
@@ -58,7 +58,7 @@ export function isNodeOf(
     return shareAddress(addresses, addressesOf(host));
 }
 
-/** By both, so that a copy of the machine has none: it has the machine id, and another address. */
+/** Requires both the machine ID and an address to match, which excludes a cloned machine. */
 export function isVeryNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
     if (machineId === "" || machineId !== host.machineId) return false;
     return shareAddress(addresses, addressesOf(host));
@@ -75,8 +75,8 @@ export function isStarting({ active }: UnitFacts): boolean {
 }
 
 /**
- * The unit is active and the status socket answers for the unit's role. It says nothing of membership: a controller removed
- * from outside stays healthy in this sense, one that left is idle with an active unit and a silent socket (observed.md 2).
+ * True if the unit is active and the status socket responds for its role. This does not imply membership: an externally removed
+ * controller still counts as healthy, while one that has left has an active unit but no status (observed.md 2).
  */
 export function isHealthy(host: HostFacts): boolean {
     const { status, units } = host;
@@ -84,7 +84,7 @@ export function isHealthy(host: HostFacts): boolean {
     return (status.role === "controller" ? units.controller : units.worker)?.active === "active";
 }
 
-/** What k0s itself leaves: images put there beforehand and an empty mount point are none of it. */
+/** Counts only data that k0s has written, not preloaded images or an empty mount point. */
 export function hasK0sData({ data }: HostFacts): boolean {
     return data.pki || data.etcdMember || data.etcdDatabase || data.kubeletConf;
 }

@@ -4,8 +4,8 @@ import type { SilentEtcd, AddSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
- * A host whose etcd may run and cannot be asked which cluster it serves, and whose member nobody proves to be of this one:
- * what is on it may be a second cluster's, which exists nowhere else (safety.md 2). undefined: no doubt.
+ * Refuses a reset if the host's etcd may be running, cannot be queried, and is not proven to belong to this cluster. It could hold the
+ * only copy of a second cluster's data (safety.md 2).
  */
 export function doubtOf(
     {
@@ -40,7 +40,7 @@ export function isSilent(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is 
     return targetEtcd !== undefined && "hangs" in targetEtcd;
 }
 
-/** By its own API server, which shows this cluster's UID (safety.md 9); else by what its database says of itself. */
+/** Membership is proven by the member's own API server returning this cluster's UID (safety.md 9), or by the IDs in its database. */
 function isProven({ id, health }: Member, { data: { etcdIds } }: HostFacts, etcdClusterId: bigint): boolean {
     return health === "healthy" || (etcdIds?.memberId === id && etcdIds.clusterId === etcdClusterId);
 }

@@ -21,8 +21,8 @@ export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituat
 }
 
 /**
- * Whether a host that cannot be asked keeps its node from being removed (safety.md 4). Another host key is another machine, and
- * what is left of a dead node goes; a node that lives has only got a new key, or another machine has its address.
+ * Decides whether an unreachable host blocks its node's removal (safety.md 4). If the host key has changed and the node is dead, the
+ * machine was replaced and the removal proceeds. If the node is alive, either its key or the owner of its address has changed.
  */
 export function refuseUnreachable(
     {

@@ -5,8 +5,8 @@ import { interruptedOperation, isRemoving, wasThereBefore } from "../plans/plan-
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
- * True for the member that is the node's: state or a record names its ID, or it never started and came with a join of ours, or
- * its machine or Node is provably ours (safety.md 5, 11). The address alone may be somebody else's by now.
+ * True if the member provably belongs to this node (safety.md 5, 11): the state or a record has its ID, it is the unstarted member of
+ * this resource's join, or its machine or Node is this resource's. The address alone may have been reassigned.
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
@@ -20,7 +20,7 @@ function isOnOurMachine({ peerHosts }: Member, { host, state, cluster }: Removal
     return shareAddress(peerHosts, addressesOf(host)) && isOurs(host, state, cluster.helper).ours;
 }
 
-/** Counts only where no other ID is known and no other machine answers: a Node outlives its machine. */
+/** A Node outlives its machine, so it counts only if the state has no member ID and no other machine responds. */
 function hasOurNode({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
     if (state?.memberId !== undefined || (host !== undefined && isOtherMachine(host, state))) return false;
     return cluster.nodes

@@ -7,7 +7,7 @@ export type NodeOperation = "add" | "remove";
 
 /** What an add does; everything else is "report, fail". */
 export interface AddSteps {
-    /** `join`: the happy path. Else the node is there, and is mended. */
+    /** `join`: a normal join. Any other kind adopts or repairs an existing node. */
     readonly kind: "join" | Exclude<Mending, "start">;
     /** Before anything else, delete the EtcdMember of the member that left. */
     readonly cleanStaleObject: boolean;
@@ -17,7 +17,10 @@ export interface AddSteps {
 export interface RemoveSteps {
     /** Cordon and drain. */
     readonly drain: boolean;
-    /** `leave`: ask and wait. `wait-left`: it was asked for, wait. `wait-joined-false`: it left, wait for the object. */
+    /**
+     * `leave`: request the leave and wait. `wait-left`: wait for a requested leave. `wait-joined-false`: wait for the EtcdMember of a
+     * member that has left.
+     */
     readonly leave: "leave" | "wait-left" | "wait-joined-false" | "none";
     /** Delete the EtcdMember, once it says `Joined=False`. */
     readonly deleteObject: boolean;
@@ -25,9 +28,9 @@ export interface RemoveSteps {
     /** `reset`: stop, `k0s reset` (best effort), folders. `folders`: folders only. */
     readonly machine: "reset" | "folders" | "none";
     /**
-     * `drain-first`: a healthy host is drained while its kubelet lives, then it leaves. `leave-first`: for broken ones the
-     * document leaves etcd, deletes the object and only then drains. `object-first`: a healthy host whose member has gone; its
-     * object goes before anything else, as the document has it.
+     * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd. `leave-first`: a
+     * broken host leaves etcd and loses its EtcdMember before the drain. `object-first`: a healthy host whose member is already gone
+     * has its EtcdMember deleted first.
      */
     readonly order: "drain-first" | "leave-first" | "object-first";
 }
@@ -37,14 +40,14 @@ export type Action =
     | { readonly kind: "add"; readonly steps: AddSteps }
     | { readonly kind: "remove"; readonly steps: RemoveSteps };
 
-/** One cell of the document. */
+/** One cell of the node matrix (docs/node-matrix.md). */
 export interface Cell {
     readonly scenario: Scenario;
     /** undefined for workers, and for scenarios that fail before verdicts are computed. */
     readonly verdict: Verdict | undefined;
     readonly kind: NodeKind;
     readonly operation: NodeOperation;
-    /** The document's words. */
+    /** The cell's text in MKE 4 "Node scenarios". */
     readonly words: string;
     readonly action: Action;
 }
@@ -82,7 +85,7 @@ export const FOLDERS = remove({ machine: "folders" });
 
 type Etcd = Pick<RemoveSteps, "leave" | "deleteObject">;
 
-/** What is left to do in etcd, by verdict. The object always goes, after `Joined=False`, where there is one. */
+/** The remaining etcd steps for each verdict. An existing EtcdMember is always deleted, after `Joined=False`. */
 export const NO_ETCD: Etcd = { leave: "none", deleteObject: false };
 export const LEAVE: Etcd = { leave: "leave", deleteObject: true };
 export const WAIT_LEFT: Etcd = { leave: "wait-left", deleteObject: true };
@@ -97,12 +100,12 @@ export const happyPath = (etcd: Etcd): Action =>
 export const happyPathUndrained = (etcd: Etcd): Action =>
     remove({ ...etcd, deleteNode: true, machine: "reset", order: orderOf(etcd) });
 
-/** Of a node whose k0s runs: what is left of a member that went already comes before its drain. */
+/** For a running node: the EtcdMember of a member that has already left is deleted before the drain. */
 export function orderOf({ leave, deleteObject }: Etcd): RemoveSteps["order"] {
     return deleteObject && (leave === "none" || leave === "wait-joined-false") ? "object-first" : "drain-first";
 }
 
-/** Scenario 6: out of etcd first, then cordon, drain and reset; the Node goes too, as its row without etcd says. */
+/** Scenario 6: leave etcd, then cordon, drain and reset. The Node is deleted too, as in that scenario's row without a member. */
 export const brokenRegistered = (etcd: Etcd): Action =>
     remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: "leave-first" });
 

@@ -29,7 +29,7 @@ import {
 
 export type { Action, AddSteps, Cell, NodeOperation, RemoveSteps, Scenario } from "./matrix-steps";
 
-/** Two cells side by side, as in the document: the words and what is done for add, the words and what is done for remove. */
+/** One row of the matrix: mkectl's text and the action for an add, then the same for a removal. */
 type Row = readonly [addWords: string, add: Action, removeWords: string, remove: Action];
 
 interface ScenarioRows {
@@ -82,7 +82,7 @@ const CLEAN_HOST: Readonly<Record<VerdictGroup, Row>> = {
     fail: BOTH_FAIL,
 };
 
-/** MKE 4 "Node scenarios", "Node Lifecycle Scenario Matrix", row by row; a test holds it against the document. */
+/** MKE 4 "Node scenarios", "Node Lifecycle Scenario Matrix", row by row. A test compares it with the published table. */
 export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
     0: {
         title: "Clean host with k0s binary installed",
@@ -249,7 +249,7 @@ export function needsVerdict(scenario: Scenario, kind: NodeKind): boolean {
     return kind === "controller" && !isRow(MATRIX[scenario].controller);
 }
 
-/** The cell of the document for one host. Without a verdict where one is needed, the answer is that of VerdictUnknown. */
+/** The matrix cell for one host. A required verdict that is missing counts as VerdictUnknown. */
 export function cellFor(
     scenario: Scenario,
     verdict: Verdict | undefined,

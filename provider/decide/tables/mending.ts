@@ -1,14 +1,16 @@
 /**
- * What mends a node that is there, in an add as in an update; it never resets and never removes (safety.md 13). `adopt`: marker,
- * annotation and labels are written, and MkeConfig lists the host. `wait-ready`: the same once the Node is Ready, which it becomes
- * by itself. `start`: the same after the stopped service was enabled and started. `restart`: after a restart of the service, so
- * that the Node registers.
+ * Repairs of an existing node, in an add or an update. None resets or removes anything (safety.md 13).
+ *
+ * - `adopt`: writes the marker, annotations and labels, and lists the host in MkeConfig.
+ * - `wait-ready`: first waits for the Node to become Ready by itself.
+ * - `start`: first enables and starts the stopped service.
+ * - `restart`: first restarts the service, so that the Node registers.
  */
 export type Mending = "adopt" | "wait-ready" | "start" | "restart";
 
 /**
- * What `update` does about drift (safety.md 12, 13). `nothing`: the node is as it should be. `finish`: our own interrupted join is
- * finished. `rebuild`: removed and added again under one lock, which the matrix lets happen. `fail`: a person must look.
+ * What `update` does about drift (safety.md 12, 13). `finish` completes an interrupted join. `rebuild` removes the node and joins it
+ * again under one lock, if the matrix allows both. `fail` requires manual repair.
  */
 export type RepairAction = "nothing" | Mending | "finish" | "rebuild" | "fail";
 

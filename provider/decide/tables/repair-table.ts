@@ -5,10 +5,10 @@ import type { Scenario } from "./matrix-steps";
 import type { Topic } from "../../basics/topics";
 
 export interface RepairRow {
-    /** What is done, as a person would say it. */
+    /** A description of the action. */
     readonly words: string;
     readonly action: Exclude<RepairAction, "adopt" | "finish">;
-    /** Section of the runbook, where the row fails. */
+    /** The runbook section, if the action is `fail`. */
     readonly topic?: Topic;
 }
 
@@ -44,10 +44,10 @@ const CONTRADICTIONS = {
     VerdictUnknown: fail("members and EtcdMembers that fit no known state", "unknown-state"),
 } as const;
 
-/** That somebody asked a living controller to leave is not ours to undo. */
+/** Another client's request that a live controller leave is never reverted. */
 const LEAVING = fail("somebody asked it to leave etcd", "leave-in-progress");
 
-/** No k0s that could run: what etcd still has of it is taken out, and the machine joins as a new one. */
+/** k0s is not installed: its remains in etcd are removed, and the host joins as a new member. */
 const GONE: RepairRows["controller"] = {
     VerdictClean: rebuild("join again"),
     VerdictHealthy: rebuild("remove the dead member by ID, join again"),
@@ -57,7 +57,7 @@ const GONE: RepairRows["controller"] = {
     ...CONTRADICTIONS,
 };
 
-/** Its k0s is there, and it is no member any more: it can only come back as a new one. */
+/** k0s is installed but is no longer a member, so it can only rejoin as a new one. */
 const EXPELLED = {
     VerdictClean: rebuild("reset it, join again"),
     VerdictLeaveRequested: LEAVING,
@@ -67,8 +67,8 @@ const EXPELLED = {
 } as const;
 
 /**
- * What `update` does about every state of a node in state whose machine is the one that it knows; scenarios and verdicts are
- * those of MKE 4 "Node scenarios". Rebuilt is only what the matrix lets be removed and then added; a test holds one against the other.
+ * What `update` does for each scenario and verdict of MKE 4 "Node scenarios", if the machine is the one in state. A node is rebuilt
+ * only if the matrix allows both its removal and its join, which a test verifies.
  */
 export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
     0: { worker: rebuild("join again"), controller: GONE },
@@ -84,7 +84,7 @@ export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
     10: { worker: rebuild("clean the folders, join again"), controller: GONE },
 };
 
-/** The row of one state. Without a verdict where one is needed, the answer is that of VerdictUnknown. */
+/** A required verdict that is missing counts as VerdictUnknown. */
 export function repairRowFor(scenario: Scenario, verdict: Verdict | undefined, kind: NodeKind): RepairRow {
     const rows = REPAIRS[scenario];
     if (kind === "worker") return rows.worker;

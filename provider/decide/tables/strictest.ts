@@ -1,11 +1,11 @@
 import type { Verdict } from "./verdicts";
 import { cellFor, type Cell, type NodeOperation, type Scenario } from "./matrix";
 
-/** What a cell comes to for etcd, the strictest first. */
+/** A cell's effect on etcd, strictest first. */
 export const OUTCOMES = ["fail", "wait", "act", "nothing"] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
-/** Among verdicts of one outcome (observed.md 13). */
+/** Breaks ties between verdicts with the same outcome (observed.md 13). */
 const TIES: readonly Verdict[] = [
     "VerdictUnknown",
     "VerdictHazardCRMissing",
@@ -33,10 +33,7 @@ export function outcomeOf({ action }: Pick<Cell, "action">): Outcome {
     return leave === "leave" || deleteObject ? "act" : "nothing";
 }
 
-/**
- * The verdict that counts where there are several: by the outcome of its cell in this scenario and operation, fail before wait
- * before act before nothing.
- */
+/** Selects the verdict whose cell has the strictest outcome for this scenario and operation. */
 export function strictest(
     verdicts: readonly [Verdict, ...Verdict[]],
     scenario: Scenario,

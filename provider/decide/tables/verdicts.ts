@@ -1,4 +1,4 @@
-/** The document's names, and its order of mention in scenario 2. */
+/** The verdicts of MKE 4 "Node scenarios", in the order in which scenario 2 lists them. */
 export const VERDICTS = [
     "VerdictClean",
     "VerdictHealthy",

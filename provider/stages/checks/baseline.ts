@@ -15,17 +15,17 @@ import { readCluster } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
 import { requireDead } from "./prove-dead";
 
-const LOOK_SECONDS = 30;
+const READ_SECONDS = 30;
 
 /**
- * Immediately before a call that cannot be undone: the lock is still ours, and the members are those the decision was made
- * on (safety.md 7, 14). Answers what was seen, with the health of each member as it is now.
+ * Call immediately before an irreversible step. Verifies that the lock is still held and that etcd's members are those of the plan
+ * (safety.md 7, 14). Returns the current facts, including each member's health.
  */
 export async function proveUnchanged(operation: Operation, stage: string): Promise<ClusterFacts> {
     const { held, cluster } = operation;
     await held.prove();
-    const facts = await readCluster(cluster, { lease: held.lease }, Deadline.afterSeconds(LOOK_SECONDS));
-    // Looking takes a while, in which this process may have been asleep.
+    const facts = await readCluster(cluster, { lease: held.lease }, Deadline.afterSeconds(READ_SECONDS));
+    // The read takes time, during which this process may have been suspended.
     await held.prove();
     const now = ids(facts.members);
     const then = ids(operation.clusterFacts.members);
@@ -38,10 +38,7 @@ export async function proveUnchanged(operation: Operation, stage: string): Promi
     });
 }
 
-/**
- * The same, and quorum once more: between the decision and the leave lies a drain of minutes, in which another controller
- * may have died (safety.md 8).
- */
+/** Also rechecks quorum, because another controller may have died during the drain (safety.md 8). */
 export async function proveRemovable(
     operation: Operation,
     stage: string,
@@ -55,10 +52,10 @@ export async function proveRemovable(
     // The machine may have come back during the backup.
     if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
     const removal = removalOf(member, members, operation.inputs.cluster.minControllers);
-    demand(operation, stage, members, mayRemove(removal));
+    requirePermission(operation, stage, members, mayRemove(removal));
     const era = eraOf(operation.cluster.helperFacts.k0sVersion);
     if (method === "member-remove" || howToLeave({ ...removal, era, hasObject: true }) === method) return;
-    demand(operation, stage, members, {
+    requirePermission(operation, stage, members, {
         ...{ ok: false, why: "etcd could not commit the removal if it stopped first" },
         advice: MEND_OTHERS,
     });
@@ -68,10 +65,15 @@ export async function proveRemovable(
 export async function proveJoinable(operation: Operation, stage: string): Promise<void> {
     const { members } = await proveUnchanged(operation, stage);
     const { maxControllers } = operation.inputs.cluster;
-    demand(operation, stage, members, mayAdd(additionTo(members, maxControllers)));
+    requirePermission(operation, stage, members, mayAdd(additionTo(members, maxControllers)));
 }
 
-function demand({ inputs }: Operation, stage: string, members: readonly Member[], permission: Permission): void {
+function requirePermission(
+    { inputs }: Operation,
+    stage: string,
+    members: readonly Member[],
+    permission: Permission,
+): void {
     if (permission.ok) return;
     throw new RefusedError({
         stage,

@@ -23,9 +23,9 @@ import { exemptDeparting } from "../../decide/state/departing";
 import { exemptForRepair } from "../../decide/state/dead";
 
 /**
- * Nothing starts on a cluster that is not healthy (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check"). What passes
- * by itself, such as the wobble of a fresh Node, is waited out; the target never counts, nor do Nodes that other operations
- * add or remove at the same time. Without a lock, it checks the facts that the operation was planned on, and does not wait.
+ * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check"). Waits for transient
+ * problems to pass, such as a new Node's flapping readiness. The target is exempt, and so are Nodes that concurrent operations add or
+ * remove. Without a lock, it checks the plan's facts and does not wait.
  */
 export const requireStableCluster = stage(
     "checking the cluster",
@@ -74,7 +74,7 @@ export const verifyMembership = stage(
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
         const exempt = { nodeNames: [operation.nodeName], memberIds: [] };
-        // What was broken before was accepted by the decision, and is not this operation's to mend.
+        // The plan accepted the existing problems, so this operation does not wait for them.
         const watch = watchOthers(operation);
         const known = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
         const broken = await waitFor<readonly Problem[]>({
@@ -88,7 +88,7 @@ export const verifyMembership = stage(
                 const differing = describeDifference(expected, found);
                 if (differing !== undefined) return { seen: differing };
                 const problems = clusterProblems(facts, moving).filter(({ what }) => !known.has(what));
-                // A Node that broke meanwhile does not undo what was done; the next change of members waits for it.
+                // A Node that failed meanwhile does not invalidate this change. It blocks the next membership change instead.
                 const isOver = problems.every(({ ofNode, transient }) => ofNode === true && !transient);
                 return isOver ? { done: problems } : seen(problems);
             },
@@ -140,7 +140,7 @@ async function findProblems(
     return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(moving, facts) : moving);
 }
 
-/** The cluster, and what is not to be judged in it: what this operation moves, and what others do. */
+/** Reads the cluster, and exempts the nodes that this operation or concurrent ones are changing. */
 async function look(
     { cluster, held, inputs, kind, departures }: Operation,
     exempt: Exempt,

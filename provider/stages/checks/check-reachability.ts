@@ -10,7 +10,7 @@ import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
-/** A packet that is dropped never answers; four seconds outlast two retransmissions of a SYN. */
+/** A dropped packet gets no response. Four seconds cover two retransmissions of a SYN. */
 export const PROBE_TIMEOUT = 4000;
 
 export const OPEN_PORTS = "Open these ports between the nodes (security group, firewall, load balancer) and run again.";
@@ -22,17 +22,17 @@ interface Path {
     readonly from: HostView;
     readonly to: string;
     readonly port: number;
-    /** Something listens there already, so that a refusal is as bad as silence. */
+    /** The port should already be open, so a refused connection counts as a failure too. */
     readonly listens: boolean;
 }
 
-/** For a login, and a look at whose addresses a machine has. */
+/** Milliseconds to log in to a controller and read its addresses. */
 const LOGIN_TIMEOUT = 20_000;
 
 /**
- * Tries every path the new node will need, on the addresses it will use (safety.md 16): joining a controller whose peer
- * port is blocked costs quorum at once, and nothing in k0s notices beforehand (k0s#7628). Of the `controllers` the members try
- * their way to it; those that cannot be logged in to are told and passed over.
+ * Tests every network path that the new node needs, on the addresses that it will use (safety.md 16). Joining a controller whose peer
+ * port is blocked can cost quorum immediately, and k0s does not check for that (k0s#7628). Those `controllers` that are members test
+ * the inbound paths; an unreachable one is skipped with a warning.
  */
 export const checkReachability = stage(
     "checking reachability",
@@ -96,7 +96,7 @@ function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<
     return waitFor({ stage: "checking reachability", deadline, look, interval: 2000 });
 }
 
-/** A listed controller may be switched off, or not a member yet: its firewall is nobody's business then. */
+/** A listed controller may be powered off or not yet a member, in which case its firewall is irrelevant. */
 async function membersAmong(
     { cluster, clusterFacts, inputs, log }: HostOperation,
     controllers: readonly HostView[],
@@ -159,7 +159,7 @@ function controllerPaths(operation: Join, controllers: readonly HostView[]): Pat
     const { target, peerAddress, cluster, clusterFacts } = operation;
     const inward = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
-    // Where the token leads: a balancer in front of the API may not have the port that controllers join through.
+    // The token's server. A load balancer in front of the API may not forward the join port.
     const join = joinServerOf(cluster.config, cluster.helperFacts.address);
     const isPeer = join.port === joinPortOf(cluster.config) && shareAddress(peers, [join.host]);
     return [

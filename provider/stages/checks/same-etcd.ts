@@ -5,8 +5,8 @@ import type { HostOperation } from "../operation";
 import { COMMAND_SECONDS } from "../timing";
 
 /**
- * Between the decision and the reset of a controller lie its drain and its leave: somebody may have started it without its data meanwhile, as
- * a cluster of its own. What that holds exists nowhere else (safety.md 2).
+ * Rechecks the etcd cluster ID before a reset. During the drain and the leave, the controller may have been started without its data
+ * and formed a separate cluster, whose data exists nowhere else (safety.md 2).
  */
 export async function proveSameEtcd({ target, inputs, cluster: { helperFacts } }: HostOperation): Promise<void> {
     const { dataDir, k0s } = inputs;
@@ -15,7 +15,7 @@ export async function proveSameEtcd({ target, inputs, cluster: { helperFacts } }
         Deadline.afterSeconds(COMMAND_SECONDS),
     );
     const { etcdIds } = data;
-    // Whoever stopped it there needs nothing of it.
+    // Stopping the service is how the user confirms that the data is not needed.
     const runs = units.controller?.active !== "inactive";
     if (!runs || etcdIds === undefined || etcdIds.clusterId === helperFacts.etcdClusterId) return;
     throw new RefusedError({

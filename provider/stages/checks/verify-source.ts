@@ -12,13 +12,13 @@ import { openRegistry } from "../mke/registry-access";
 import { binaryOfJoin, checkFlags } from "./check-flags";
 
 const STAGE = "verifying the registry";
-/** Enough for a registry that restarts; one that is not there is to be told soon. */
-const PATIENCE = 20_000;
-const REACH = 5_000;
+/** Milliseconds: long enough for a registry to restart, but short enough to report a missing one quickly. */
+const REGISTRY_TIMEOUT = 20_000;
+const REACH_TIMEOUT = 5_000;
 const HTTPS_PORT = 443;
 const HTTP_PORT = 80;
 
-/** True where the program will be fetched from somewhere: not with the wanted version on the host already. */
+/** True if k0s will be downloaded, because the host does not have the wanted version yet. */
 function needsSource(operation: HostOperation): boolean {
     const { ociArtifact, downloadUrl } = operation.inputs.k0s;
     return (ociArtifact ?? downloadUrl) !== undefined && lacksBinary(operation);
@@ -59,9 +59,9 @@ function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: Host
 }
 
 /**
- * The artifact is there and holds a program for the host (MKE 4 "Add nodes", "Registry verification"), asked from here, because it is
- * this process that fetches it later. A `downloadUrl` is the host's own to fetch: only its way there is tried, and only told,
- * because the host may have a proxy.
+ * Verifies that the artifact exists and has a binary for the host (MKE 4 "Add nodes", "Registry verification"). The check runs
+ * locally, because this process fetches it. The host fetches a `downloadUrl` itself, so only its connection is tested. A failure is
+ * merely logged, because the host may use a proxy.
  */
 export const verifySource = onlyWhere(
     needsSource,
@@ -77,7 +77,7 @@ async function verifyArtifact(operation: HostOperation, artifact: string, deadli
     return waitFor<string>({
         stage: STAGE,
         host: operation.inputs.host,
-        deadline: deadline.within(PATIENCE),
+        deadline: deadline.within(REGISTRY_TIMEOUT),
         advice: unchanged(operation.begunBefore),
         look: async () => {
             const { digest } = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
@@ -91,6 +91,6 @@ async function tryDownload({ target }: HostOperation, downloadUrl: string, deadl
     const host = hostOf(downloadUrl);
     const port = given === "" ? (protocol === "https:" ? HTTPS_PORT : HTTP_PORT) : Number(given);
     const server = withPort({ host, port });
-    const answer = await target.reach(host, port, deadline.within(REACH));
+    const answer = await target.reach(host, port, deadline.within(REACH_TIMEOUT));
     return answer === "open" ? `${server} is open` : `${server} is ${answer}; trying the download anyway`;
 }

@@ -15,7 +15,7 @@ import { referredFiles } from "../files/referred-files";
 
 const STAGE = "backing up";
 
-/** On a controller; outside everything that `k0s reset` and our own clean-up remove. */
+/** On a controller, outside everything that `k0s reset` and the cleanup remove. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
 /** How many archives stay there, besides the run's first (safety.md 23). */
 const BACKUPS_KEPT = 5;
@@ -59,8 +59,8 @@ export function describeArchive({ host, path, size }: StoredArchive): string {
 }
 
 /**
- * A backup streamed to this machine, encrypted unless the program says otherwise; the helper keeps no copy. Its name is that
- * of MKE 4 "Add nodes" with time and node: `<time>-<node>-<add|remove>.tar.gz.age`, the second one with `post_` in front.
+ * Streams a backup to the local machine, encrypted unless the user opts out. The helper keeps no copy. The name follows MKE 4 "Add
+ * nodes", plus time and node: `<time>-<node>-<add|remove>.tar.gz.age`, prefixed with `post_` after the change.
  */
 export async function backUpToDirectory(
     operation: BackedUp,
@@ -75,8 +75,8 @@ export async function backUpToDirectory(
     try {
         await local.requireSpace(archive.size);
         const { content } = await cluster.helper.openFile(archive.path, deadline);
-        const proven = new Proof(archive, cluster.helper.address);
-        // Both may fail before anybody reads, who then finds them failed.
+        const proven = new ChecksumVerifier(archive, cluster.helper.address);
+        // Both streams may fail before they are read. The reader still sees the failure.
         proven.on("error", () => undefined);
         pipeline(content, proven).catch(() => undefined);
         const name = localName(moment, nodeName, inputs.backup, new Date());
@@ -87,7 +87,7 @@ export async function backUpToDirectory(
         );
         return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
-        // The next backup removes it too, so that a broken connection leaves nothing for good.
+        // If the connection is broken, the next backup removes the file instead.
         await cluster.helper.removeFiles([archive.path], deadline).catch(() => undefined);
     }
 }
@@ -124,8 +124,8 @@ function localName({ when, change }: BackupMoment, nodeName: string, backup: Bac
     return `${prefix}${time}-${nodeName}-${inName(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
 }
 
-/** Lets an archive through, and fails at its end unless it is byte for byte what the helper made. */
-class Proof extends Transform {
+/** Passes an archive through, and fails at its end unless the checksum matches the helper's. */
+class ChecksumVerifier extends Transform {
     private readonly hash: Hash = createHash("sha256");
 
     constructor(

@@ -15,14 +15,14 @@ import { COMMAND_SECONDS } from "../timing";
 const MARKED = "waiting for Joined=False";
 const DELETING = "deleting the EtcdMember";
 /**
- * k0s updates the object within 11 s; where its leader went with the member, the next one takes over after a minute (observed.md 3).
- * That is patience enough once etcd has spoken.
+ * Milliseconds to wait for the object once etcd has dropped the member. k0s updates it within 11 s, or after a minute if the k0s
+ * leader was the removed controller (observed.md 3).
  */
-const OBJECT_PATIENCE = 75_000;
+const OBJECT_TIMEOUT = 75_000;
 
 /**
- * Waits until k0s marks the object `Joined=False`, up to 11 s after etcd dropped the member (observed.md 2). For a leave that is
- * not ours: it ends without the state only as a failure.
+ * Waits until k0s marks the object `Joined=False`, up to 11 s after etcd dropped the member (observed.md 2). Used for another client's
+ * leave, so a timeout is a failure.
  */
 export const waitUntilMarkedLeft = stage(MARKED, ({ timeouts }) => timeouts.leave, untilMarkedLeft);
 
@@ -43,34 +43,34 @@ async function untilMarkedLeft(
     });
 }
 
-/** Of the condition; one that is gone has nothing more to say. */
+/** The status of the `Joined` condition. A deleted object counts as `False`. */
 async function joinedNow({ kube }: Operation["cluster"], object: EtcdMemberObject): Promise<string | undefined> {
     const now = (await kube.etcdMembers()).find(({ uid }) => uid === object.uid);
     return now === undefined ? "False" : now.joined;
 }
 
 /**
- * Deletes the EtcdMember of a member that left, once it says so. One that k0s never updates is deleted all the same, because
- * etcd, read before and after the wait, does not list the member (safety.md 10); the outcome says so.
+ * Deletes the EtcdMember once it is marked as left. If k0s never marks it, it is deleted with a warning, because etcd did not list the
+ * member before or after the wait (safety.md 10).
  */
 export const deleteEtcdMember = stage(
     DELETING,
     ({ timeouts }) => timeouts.leave,
     (operation: Operation, object: EtcdMemberObject, deadline: Deadline) =>
-        deleteOnceMarked(operation, object, deadline.within(OBJECT_PATIENCE)),
+        deleteOnceMarked(operation, object, deadline.within(OBJECT_TIMEOUT)),
 );
 
-/** One that a removal of this very host left: gone before the host counts as clean (MKE 4 "Add nodes"). */
+/** Deletes the EtcdMember from this host's earlier removal, which must be gone before it rejoins (MKE 4 "Add nodes"). */
 export const deleteStaleObject = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteOnceMarked);
 
 async function deleteOnceMarked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<Outcome> {
     await proveGone(operation, object);
-    const told = `${object.name} deleted`;
+    const summary = `${object.name} deleted`;
     const warning = await marked(operation, object, deadline);
     await operation.held.prove();
     await proveGone(operation, object);
     await operation.cluster.kube.deleteEtcdMember(object.name, object.uid);
-    return warning === undefined ? told : withWarning(`${told}; ${warning}`);
+    return warning === undefined ? summary : withWarning(`${summary}; ${warning}`);
 }
 
 async function marked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<string | undefined> {
@@ -84,7 +84,7 @@ async function marked(operation: Operation, object: EtcdMemberObject, deadline: 
     }
 }
 
-/** The k0s leader looks at all of them when one changes, and otherwise every 10 s (observed.md 3). It only saves time. */
+/** Only saves time: the k0s leader reconciles all EtcdMembers when one changes, and otherwise every 10 s (observed.md 3). */
 async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }: EtcdMemberObject): Promise<void> {
     if (memberId === undefined) return;
     await held.prove();
@@ -94,7 +94,7 @@ async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }:
     });
 }
 
-/** Deleting the object of a member that counts would leave a voter without a handle to remove it by. */
+/** Deleting a current member's object would leave a voter that cannot be removed through k0s. */
 async function proveGone({ cluster, inputs }: Operation, { name, memberId }: EtcdMemberObject): Promise<void> {
     const members = await readMembers(cluster);
     if (memberId === undefined || !members.some(({ id }) => id === memberId)) return;
@@ -117,8 +117,8 @@ export const deleteControlNode = stage(
 );
 
 /**
- * A controller that got another host name right before it left has made objects of that name too, with the ID of the member that is
- * gone. `known`: the one that goes anyway.
+ * A controller that was renamed just before it left has a second set of objects with the same member ID. `known`: the object that the
+ * removal deletes anyway.
  */
 export async function deleteRenamed(
     operation: Operation,
@@ -164,7 +164,7 @@ export const releaseLeadership = stage(
 export const deleteControllerLeases = action(
     async (operation: Operation, leaver: Leaver) => {
         for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {
-            // It goes by its name alone.
+            // The Lease is deleted by name, without a precondition, so verify the lock first.
             await proveLock(operation);
             await deleteLease(operation, name);
         }

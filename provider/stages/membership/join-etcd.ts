@@ -11,14 +11,14 @@ import { answer, milestone } from "../stage";
 
 const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
-/** k0s restarts every 10 s; after the second one the reason is in the journal and waiting on is no use. */
+/** A failing k0s restarts every 10 s. After two restarts the cause is in the journal, and further waiting is pointless. */
 const RESTARTS_TO_GIVE_UP = 2;
 /** What k0s logs when the address is still a member's (observed.md 1). */
 const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;
 
 /**
- * Waits, as seen from the helper, until the member at the new node's address, none of the `others`, is a named voter.
- * A joiner that cannot succeed is recognised by its service and journal, not by the end of the wait.
+ * Waits until the helper lists a started voter at the new node's address that is not among `others`. Fails early if the joiner's
+ * service or journal shows that it cannot succeed.
  */
 export const waitForVoter = milestone(
     STAGE,
@@ -30,7 +30,7 @@ export const waitForVoter = milestone(
             deadline,
             advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
             look: () => lookForVoter(operation, others, deadline),
-            // Its token goes with the wait, so a join that is left may come to nothing.
+            // The join token is invalidated when this wait ends, so abandoning it could break the join.
             seesItThrough: true,
         });
         return answer(id, "voter");
@@ -48,7 +48,7 @@ async function lookForVoter(
     if (member !== undefined && member.name !== "" && !member.learner) return { done: member.id };
     const isTaken = members.some(({ id, peerUrls }) => others.includes(id) && isAt(operation, peerUrls));
     await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
-    // The journal alone may tell of an earlier attempt.
+    // The journal alone is not enough, because its message may be from an earlier attempt.
     if (isTaken) await failIfAddressTaken(operation, deadline);
     return { seen: describe(member) };
 }

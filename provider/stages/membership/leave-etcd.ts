@@ -41,14 +41,14 @@ export const moveLeadership = stage(
     },
 );
 
-/** Asks k0s to take the member out and watches etcd, which alone proves it; a revoked or stuck leave is finished by ID. */
+/** Asks k0s to remove the member, and waits for etcd's member list to confirm it. A revoked or stuck leave is finished by ID. */
 export const leaveBySpec = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, object: EtcdMemberObject, deadline: Deadline) => {
         await proveRemovable(operation, STAGE, member.id, "spec-leave");
         await requestLeave(operation, object, member.id);
-        // Half of a shorter limit: the removal by ID needs time too.
+        // Use at most half of the remaining time, because the removal by ID needs time too.
         const stuckAt = deadline.within(Math.min(STUCK_AFTER, deadline.remaining / 2));
         const end = await waitFor<"left" | "revoked" | "stuck">({
             stage: STAGE,
@@ -68,7 +68,7 @@ async function requestLeave(operation: Operation, object: EtcdMemberObject, memb
     await operation.cluster.kube.patchEtcdMember(object.name, object.uid, change);
 }
 
-/** Whose leave it is, of which member: what a later look tells our interrupted removal by (safety.md 11). */
+/** Records the operation and the member, so that a later run recognises its own interrupted removal (safety.md 11). */
 function leaveAnnotations({ id }: Operation, memberId: bigint): Readonly<Record<string, string>> {
     return { [LEAVE_ANNOTATION]: memberIdToHex(memberId), [LEAVE_OPERATION_ANNOTATION]: id };
 }
@@ -80,15 +80,15 @@ async function lookForLeave(
 ): Promise<Look<"left" | "revoked" | "stuck">> {
     if (!(await isMember(operation, member.id))) return { done: "left" };
     const object = (await operation.cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === member.id);
-    // A controller that restarts while it is still a member takes its own leave back (k0s#8141, observed in 1.36.3).
+    // A controller that restarts while it is still a member revokes its leave (k0s#8141, observed in 1.36.3).
     if (object !== undefined && !object.leave) return { done: "revoked" };
     if (stuckAt.expired) return { done: "stuck" };
     return { seen: `member ${memberIdToHex(member.id)} is still in etcd` };
 }
 
 /**
- * Takes the member out through the helper, by ID, then tells k0s so that its object follows (safety.md 10). The object says
- * first whose removal this is: killed in between, nothing but that would tell it from somebody else's.
+ * Removes the member by ID through the helper, then sets `spec.leave` so that k0s updates the EtcdMember (safety.md 10). The object is
+ * annotated first, because an interrupted removal would otherwise look like an external one.
  */
 export const leaveById = milestone(
     STAGE,
@@ -133,7 +133,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         deadline,
         seesItThrough: true,
         look: async () => {
-            // Its answer may have got lost; and this process may have slept since, and with it the lock.
+            // The previous response may have been lost, and the lock may have expired if this process was suspended since.
             if (isAsked && !(await isMember(operation, member.id))) return { done: true };
             if (isAsked) await proveRemovable(operation, STAGE, member.id, "member-remove");
             isAsked = true;
@@ -143,7 +143,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
     });
 }
 
-/** A member that was added for our own join and never started; nobody loses anything by its going (safety.md 8). */
+/** Removes a member that this resource's join added but never started. It holds no data (safety.md 8). */
 export const removeUnstarted = milestone(
     "removing the unstarted member",
     ({ timeouts }) => timeouts.leave,
@@ -153,7 +153,7 @@ export const removeUnstarted = milestone(
     },
 );
 
-/** A leave that was asked for before is only waited for; it ends without the state only as a failure. */
+/** Waits for a leave that was requested earlier. A timeout is a failure. */
 export const waitUntilLeft = stage(
     "waiting for the member to leave",
     ({ timeouts }) => timeouts.leave,
@@ -175,7 +175,7 @@ async function isMember({ cluster }: Operation, id: bigint): Promise<boolean> {
     return (await readMembers(cluster)).some((member) => member.id === id);
 }
 
-/** The truth once more before anything of the host goes: the ID is not in etcd, seen from a survivor. */
+/** Confirms through another controller that etcd no longer lists the member, before anything on its host is erased. */
 export async function proveLeft(operation: Operation, id: bigint): Promise<void> {
     if (!(await isMember(operation, id))) return;
     throw new RefusedError({

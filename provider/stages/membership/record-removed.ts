@@ -6,8 +6,8 @@ import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 /**
- * Notes in the cluster that this controller has gone: the last one may end the cluster although a program still lists this
- * one, whose machine is often gone right after it (safety.md 24).
+ * Records the removal in the cluster. The last controller can then destroy the cluster even if its inputs still list this one, whose
+ * machine is often deleted right afterwards (safety.md 24).
  */
 export const recordRemoved = stage(
     "recording the removal",
@@ -29,7 +29,7 @@ export const recordRemoved = stage(
     },
 );
 
-/** A controller that joins is none that has gone, whatever was noted of an earlier one at its addresses. */
+/** Clears the removal records that would otherwise match a joining controller. */
 export async function forgetRemoved({ cluster, inputs, peerAddress, hostFacts }: HostOperation): Promise<void> {
     const { machineId } = hostFacts;
     const joining = { names: [inputs.host, peerAddress], addresses: addressesOf(hostFacts), machineId };

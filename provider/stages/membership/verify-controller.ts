@@ -6,7 +6,7 @@ import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 
-/** The new node's own etcd must serve the helper's cluster: a controller without data and token starts another one. */
+/** The new node's etcd must serve the helper's cluster, because a controller without data or a token creates a new one. */
 export const verifyEtcdCluster = stage(
     "verifying the etcd cluster",
     ({ timeouts }) => timeouts.api,
@@ -37,7 +37,7 @@ export const verifyEtcdCluster = stage(
     },
 );
 
-/** Waits until k0s says of this member ID that it joined: until then the object may still show an older member's ID. */
+/** Waits until the EtcdMember reports this member ID as joined. Until then it may still show a previous member's ID. */
 export const waitForEtcdMemberObject = stage(
     "waiting for the EtcdMember",
     ({ timeouts }) => timeouts.etcdJoin,
@@ -81,7 +81,7 @@ export const waitForApi = stage(
     },
 );
 
-/** Where it listens is read each time: k0s has just started, maybe with another configuration than before. */
+/** Reads the API server's address on every attempt, because k0s may have just started with a different configuration. */
 async function clusterShown({ target, inputs }: HostOperation, deadline: Deadline): Promise<Look<string>> {
     const kube = await connectKube(target, inputs.dataDir, deadline);
     try {

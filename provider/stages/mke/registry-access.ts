@@ -7,15 +7,15 @@ import type { Operation } from "../operation";
 /** The first controller has no cluster to take credentials from. */
 export type RegistryUser = Pick<Operation, "inputs"> & Partial<Pick<Operation, "cluster" | "clusterFacts">>;
 
-/** A registry that can be read from, and what is wanted of it. */
+/** A registry client and the artifact to read from it. */
 export interface OpenRegistry {
     readonly registry: Registry;
     readonly reference: ArtifactReference;
 }
 
 /**
- * The registry of `k0s.ociArtifact` with login and authority from the inputs; what they leave out comes from MkeConfig, if
- * that names the same registry (MKE 4 "Add nodes", "Registry verification"). Neither ever leaves this process.
+ * Opens the registry of `k0s.ociArtifact`. Credentials and CA come from the inputs, or else from MkeConfig if it names the same
+ * registry (MKE 4 "Add nodes", "Registry verification"). Only this process uses them to fetch the artifact.
  */
 export async function openRegistry(operation: RegistryUser, artifact: string, stage: string): Promise<OpenRegistry> {
     const { registry: given, host } = operation.inputs;

@@ -9,13 +9,13 @@ import type { Operation } from "../operation";
 import { counted, shortList } from "../../basics/text";
 import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 
-/** Each of them is a clause of its own. */
+/** How many unfinished rollouts a progress line lists. */
 const CLAUSES_SHOWN = 4;
 
 /**
- * Joins and leaves of controllers take the MkeRelease's readiness away for a while, and a webhook resolves `spec.version` to a
- * Ready one at each write to MkeConfig (MKE 4 "Add nodes", "MkeRelease readiness wait"). Where nothing is to be written, or no release
- * can be told to be the one, nothing is waited for: then the webhook decides.
+ * A membership change makes the MkeRelease temporarily not Ready, and MkeConfig's webhook requires a Ready release for `spec.version`
+ * on every write (MKE 4 "Add nodes", "MkeRelease readiness wait"). Does not wait if there is nothing to write, or if no release
+ * matches, which leaves the decision to the webhook.
  */
 export const waitForRelease = stage("waiting for the MkeRelease", ({ timeouts }) => timeouts.addons, untilReleaseReady);
 
@@ -46,8 +46,8 @@ export async function untilReleaseReady(
 }
 
 /**
- * Waits until MKE's operator and workloads are at rest (MKE 4 "Add nodes", "Addon scale-out wait"). The node is done by now, so that a
- * failure is told and nothing more (observed.md 13).
+ * Waits until MKE's operator and workloads are stable (MKE 4 "Add nodes", "Addon scale-out wait"). The node's change is already
+ * complete, so a failure is only a warning (observed.md 13).
  */
 export const waitForAddons = stage(
     "waiting for the add-ons",
@@ -56,7 +56,10 @@ export const waitForAddons = stage(
         orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_QUIET), "workload")} stable`),
 );
 
-/** Restarts MKE's workloads so that they spread over the controllers (MKE 4 "Add nodes", "Workload redistribution"); a failure is told. */
+/**
+ * Restarts MKE's workloads to spread them over the controllers (MKE 4 "Add nodes", "Workload redistribution"). A failure is only a
+ * warning.
+ */
 export const redistributeWorkloads = stage(
     "redistributing workloads",
     ({ timeouts }) => timeouts.addons,
@@ -71,9 +74,9 @@ export const redistributeWorkloads = stage(
     },
 );
 
-/** Answers how many there are. */
+/** Returns the number of workloads. */
 async function settle(operation: Operation, deadline: Deadline, quiet: number): Promise<number> {
-    let restingSince: number | undefined;
+    let stableSince: number | undefined;
     return waitFor<number>({
         stage: "waiting for the add-ons",
         host: operation.inputs.host,
@@ -87,12 +90,12 @@ async function settle(operation: Operation, deadline: Deadline, quiet: number): 
             ]);
             const open = unsettled(config, workloads);
             if (open.length > 0) {
-                restingSince = undefined;
+                stableSince = undefined;
                 return { seen: shortList(open, CLAUSES_SHOWN, "; ") };
             }
-            restingSince ??= performance.now();
-            const isTold = config?.observedGeneration !== undefined;
-            const isQuiet = isTold || performance.now() - restingSince >= quiet;
+            stableSince ??= performance.now();
+            const reportsGeneration = config?.observedGeneration !== undefined;
+            const isQuiet = reportsGeneration || performance.now() - stableSince >= quiet;
             return isQuiet ? { done: workloads.length } : { seen: "waiting to confirm that the workloads are stable" };
         },
     });

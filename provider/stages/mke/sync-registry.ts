@@ -22,22 +22,22 @@ import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "copying registry settings";
-/** More in a hosts directory than any registry needs: somebody keeps other things there. */
+/** A hosts directory with more files than this must be in use for something else. */
 const MOST_FILES = 500;
 const CA_MODE = 0o644;
 
-/** Files of the helper that tell its containerd how to reach registries. */
+/** The helper's files that configure containerd's access to registries. */
 interface RegistryFiles {
     readonly paths: readonly string[];
     readonly hostsDirectories: readonly string[];
-    /** Drop-ins that are about something else. */
+    /** Drop-ins without registry settings. */
     readonly others: readonly string[];
 }
 
 /**
- * Gives the node what the helper's containerd knows about registries: drop-ins with registry settings, hosts directories and
- * the certificates named in them, and the CA of the `registry` input (MKE 4 "Add nodes", "Registry CA sync"). What k0s itself writes is
- * not copied, and what the host has already stays as it is.
+ * Copies the helper's containerd registry settings to the node: drop-ins, hosts directories and the certificates that they name. Also
+ * writes the CA of the `registry` input (MKE 4 "Add nodes", "Registry CA sync"). Skips files that k0s generates, and keeps the host's
+ * own.
  */
 export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { log, cluster } = operation;
@@ -47,11 +47,11 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
     if (kept.length > 0) log.line(`  the host has its own ${kept.join(", ")}; left as they are`);
     if (found.others.length > 0) log.line(`  not registry settings, not copied: ${found.others.join(", ")}`);
     const own = await putGivenCa(operation, found.hostsDirectories, deadline);
-    const said = [
+    const summary = [
         ...(copied === 0 ? [] : [`${counted(copied, "file")} copied from ${cluster.helper.address}`]),
         ...(own === undefined ? [] : [own]),
     ];
-    return said.length === 0 ? nothingToDo("nothing to copy") : said.join(", ");
+    return summary.length === 0 ? nothingToDo("nothing to copy") : summary.join(", ");
 });
 
 async function registryFiles(operation: HostOperation, deadline: Deadline): Promise<RegistryFiles> {
@@ -68,7 +68,7 @@ async function registryFiles(operation: HostOperation, deadline: Deadline): Prom
             .filter(({ path, text }) => path !== CONTAINERD_CONFIG || isOwnConfig(operation, text))
             .map(async ({ path, text }) => ({ path, ...(await registrySettings(path, text)) })),
     );
-    for (const one of settings) tellBroken(operation, one, "not copied");
+    for (const one of settings) logInvalidToml(operation, one, "not copied");
     const about = settings.filter(({ hasRegistries }) => hasRegistries);
     const named = about.flatMap(({ hostsDirectories }) => hostsDirectories);
     const hostsDirectories = named.length > 0 ? [...new Set(named)] : DEFAULT_HOSTS_DIRECTORIES;
@@ -82,8 +82,8 @@ async function registryFiles(operation: HostOperation, deadline: Deadline): Prom
     };
 }
 
-/** containerd itself does not start with it. */
-function tellBroken(
+/** Reports invalid TOML, with which containerd itself would not start. */
+function logInvalidToml(
     { cluster, log }: HostOperation,
     { path, brokenAt }: { readonly path: string; readonly brokenAt?: number },
     what: string,
@@ -96,7 +96,7 @@ function isDropIn(path: string): boolean {
     return path.endsWith(".toml") && !path.slice(DROP_INS.length + 1).includes("/");
 }
 
-/** Taken over by the administrator. It names the data directory, so it fits only where that is the same. */
+/** True for a containerd.toml that the administrator manages. It contains the data directory, so it is copied only if that is the same. */
 function isOwnConfig({ cluster, inputs, log }: HostOperation, text: string): boolean {
     if (text === "" || isManagedByK0s(text)) return false;
     if (cluster.helperFacts.dataDir === inputs.dataDir) return true;
@@ -123,7 +123,7 @@ async function inHostsDirectories(
         hosts.map(async (path) => {
             const text = await helper.readFile(path, deadline);
             const settings = await registrySettings(path, text?.toString("utf8") ?? "");
-            tellBroken(
+            logInvalidToml(
                 operation,
                 { path, ...settings },
                 "certificates that it references in other directories are not copied",

@@ -8,10 +8,10 @@ import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage, withWar
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
-/** What is said where the CRD is there and its one object is not. */
+/** The message if the CRD exists but its object does not. */
 const NO_CONFIG = "namespace mke has no MkeConfig, or several and none named mke";
 
-/** Before anything is changed: the host will be able to be listed in MkeConfig. */
+/** Checks, before any change, that the host can be listed in MkeConfig. */
 export const foreseeRegistration = onlyWhere(
     hasMke,
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
@@ -23,41 +23,41 @@ export const foreseeRegistration = onlyWhere(
     }),
 );
 
-/** Answers whether an entry was added or removed. */
+/** Returns whether an entry was added or removed. */
 export const updateMkeConfig = milestone(
     STAGE,
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, decide: DecideHosts, deadline: Deadline) => {
-        const { changed, outcome } = await bringEntry(operation, decide, deadline);
+        const { changed, outcome } = await patchEntry(operation, decide, deadline);
         return answer(changed, outcome);
     },
 );
 
 /**
- * A running node's flags in its entry, after they changed: a later `mkectl apply` goes by them. By the rules of an add, but the
- * add-ons are not waited for, because their number is that of the controllers.
+ * Updates a running node's flags in its entry, because a later `mkectl apply` uses them. Unlike an add, it does not wait for the
+ * add-ons, which scale only with the number of controllers.
  */
 export const changeEntry = stage(
     "updating flags in MkeConfig",
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, decide: DecideHosts, deadline: Deadline) => {
         await untilReleaseReady(operation, decide, deadline);
-        return (await bringEntry(operation, decide, deadline)).outcome;
+        return (await patchEntry(operation, decide, deadline)).outcome;
     },
 );
 
-/** What was done. `changed`: an entry was added or removed now. */
+/** `changed`: this call patched `spec.hosts`. */
 interface ConfigUpdate {
     readonly changed: boolean;
     readonly outcome: Outcome;
 }
 
 /**
- * The host into `spec.hosts` or out of it (MKE 4 "Add nodes", "MkeConfig patch"). Only its own entry is written, and only into the
- * object that was read: after somebody else's write in between it is read again. A webhook that is away is waited for; what
- * a webhook says no to fails in its own words.
+ * Adds or removes the host's entry in `spec.hosts` (MKE 4 "Add nodes", "MkeConfig patch"). The patch touches no other entry and
+ * requires the resource version that was read, so a conflict is retried. An unavailable webhook is retried too; a rejection fails with
+ * the webhook's message.
  */
-async function bringEntry(operation: Operation, decide: DecideHosts, deadline: Deadline): Promise<ConfigUpdate> {
+async function patchEntry(operation: Operation, decide: DecideHosts, deadline: Deadline): Promise<ConfigUpdate> {
     const { cluster, inputs, peerAddress } = operation;
     return waitFor<ConfigUpdate>({
         stage: STAGE,
@@ -77,7 +77,7 @@ async function bringEntry(operation: Operation, decide: DecideHosts, deadline: D
             const change = decide(config.hosts, { ...inputs, peerAddress });
             if (change.kind === "refuse") throw refusal(operation, change.why, "Only the MkeConfig update remains.");
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
-            // The wait for a webhook may be long, and this process may have slept in it.
+            // The wait for a webhook can be long, and this process may have been suspended during it.
             await operation.held.prove();
             const written = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
             if (!written) return { seen: "MkeConfig was modified by another client" };

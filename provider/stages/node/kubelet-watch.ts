@@ -3,13 +3,13 @@ import type { NodeObject } from "../../model/cluster";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
 
-/** Watches during a drain whether the kubelet lives on, where the host itself cannot be asked. */
+/** Detects a kubelet that stops during the drain of an unreachable host. */
 export class KubeletWatch {
     private ended = false;
 
     private constructor(private readonly operation: Operation) {}
 
-    /** undefined: its kubelet was not heard when the removal was decided, so that silence tells nothing. */
+    /** Undefined if the kubelet had no heartbeat when the removal was planned, because its silence then shows nothing new. */
     static of(operation: Operation, node: NodeObject): KubeletWatch | undefined {
         return hasHeartbeat(node, operation.clusterFacts) ? new KubeletWatch(operation) : undefined;
     }
@@ -22,7 +22,7 @@ export class KubeletWatch {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASES, nodeName);
         const renewed = Date.parse(lease?.renewTime ?? "");
-        // A Lease without a time says nothing of the kubelet.
+        // A Lease without a renewal time is inconclusive.
         this.ended = lease === undefined || (!Number.isNaN(renewed) && !isRecent(renewed, cluster.kube.now()));
         return this.ended;
     }

@@ -12,13 +12,13 @@ import { type FileContent, putContent } from "./file-content";
 
 const STAGE = "writing the environment";
 
-/** Files that are to change, and as they are now. */
+/** `change`: the files to write. `back`: their current content, for a rollback. */
 export interface EnvironmentPlan {
     readonly change: readonly FileContent[];
     readonly back: readonly FileContent[];
 }
 
-/** What the service needs to start with exactly these variables of ours; changes nothing. */
+/** Plans the file changes that give the service exactly these managed variables. Changes nothing. */
 export async function planEnvironment(
     { target, kind, hostFacts: { init } }: Pick<Machine, "target" | "kind" | "hostFacts">,
     variables: NodeInputs["environment"],
@@ -46,7 +46,7 @@ export async function planEnvironment(
     };
 }
 
-/** What is new on the host is noted in the marker first, so that it is taken away again however this ends. */
+/** New files are recorded in the marker first, so that a removal deletes them even after an interruption. */
 export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { inputs, held } = operation;
     const { change, back } = await planEnvironment(operation, inputs.environment, deadline);
@@ -62,13 +62,13 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
     return Object.keys(inputs.environment).sort().join(", ") || "no variables";
 });
 
-/** The same for a join, where k0s reads it at its first start. */
+/** Writes the environment during a join, before k0s first starts. */
 export const giveEnvironment = onlyWhere(
     ({ inputs }: Installation) => Object.keys(inputs.environment).length > 0,
     writeEnvironment,
 );
 
-/** With the node; of a file that others write to, our line alone. */
+/** Removes the environment with the node. In a shared file, only pulumi-mke's line is removed. */
 export async function takeEnvironment(machine: Machine, deadline: Deadline): Promise<void> {
     const { change } = await planEnvironment(machine, {}, deadline);
     for (const file of change) await putContent(machine, file, deadline);

@@ -1,17 +1,17 @@
 import type { Deadline } from "../../basics/deadline";
 import type { Machine } from "../operation";
 
-/** Where there was no file before. */
+/** The mode of a new file. */
 const MODE = 0o600;
 
-/** A file on the host, as it is or as it is to be. */
+/** The current or wanted content of a file on the host. */
 export interface FileContent {
     readonly path: string;
     /** undefined: there is no file. */
     readonly content: string | undefined;
 }
 
-/** The file gets that content and keeps its mode, or goes. */
+/** Writes the file and keeps its mode, or deletes it if `content` is undefined. */
 export async function putContent(
     { target }: Pick<Machine, "target">,
     { path, content }: FileContent,

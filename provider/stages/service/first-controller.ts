@@ -131,7 +131,7 @@ export const sealService = stage(
     { belongsTogether: true },
 );
 
-/** Once the marker names a cluster, it is no ticket any more, but the record of a join that is nearly complete. */
+/** Writing the cluster's ID turns the marker from a bootstrap ticket into the record of a nearly complete join. */
 export const spendTicket = stage(
     "recording the new cluster",
     COMMAND_SECONDS,

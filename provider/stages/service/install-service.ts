@@ -20,12 +20,12 @@ import { readMkeDefaults } from "../mke/node-defaults";
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
-/** Decodable by nobody, recognised by the probe as blank; k0s reads the file only when it must join. */
+/** Not a valid token, and recognised by the probe as blank. k0s reads the file only when it must join. */
 const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
 
 /**
- * Runs the join with a short-lived token on the host. Whatever happens, the token is of no use to anybody afterwards; where
- * the join failed, its error is the one that counts.
+ * Runs the join with a short-lived token on the host, and invalidates the token whatever the outcome. A failed join's error takes
+ * precedence.
  */
 export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
     const { token, id: tokenId } = await createJoinToken(operation, commandDeadline());
@@ -41,11 +41,11 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
         });
         throw error;
     }
-    await retirePatiently(operation, tokenId, commandDeadline());
+    await retireWithRetries(operation, tokenId, commandDeadline());
 }
 
-/** k0s asks the API once, which a controller that joins may take away for a moment; the node is done by now. */
-async function retirePatiently(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
+/** Retries, because k0s calls the API only once and a joining controller may interrupt it briefly. The join itself has succeeded. */
+async function retireWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
         stage: "invalidating the join token",
         host: operation.cluster.helper.address,
@@ -63,7 +63,7 @@ async function retirePatiently(operation: HostOperation, tokenId: string, deadli
     });
 }
 
-/** Makes the token on the helper. It goes into a file of the host, never to a command line or a log. */
+/** Creates the token on the helper. It is written to a file on the host, never to a command line or a log. */
 function createJoinToken(
     { cluster, kind }: HostOperation,
     deadline: Deadline,
@@ -73,10 +73,7 @@ function createJoinToken(
     return cluster.helper.createJoinToken(request, deadline);
 }
 
-/**
- * With the flags that all controllers share, and those of the cluster's cloud provider in the first place, instead of a second
- * installation, and what etcd needs.
- */
+/** Adds the flags that all controllers share, those that etcd needs, and the cloud provider's, which saves a reinstall. */
 export const installService = stage(
     "installing k0s",
     COMMAND_SECONDS,
@@ -93,10 +90,10 @@ export const installService = stage(
             ...cloudProviderFlags({ ...facts, mke: await hasCloudProvider(operation) }),
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
         ];
-        // First: a service without it would be left as it is by the run that finishes a killed one.
+        // The guard comes first, because a run that resumes an interrupted join does not change an installed service.
         await writeJoinGuard(operation, deadline);
         await installWith({ ...operation, inputs }, installFlags(inputs, peerAddress, flags), deadline);
-        // Values may be anything.
+        // Log only the names, because values may be secret.
         return flags.length === 0 ? undefined : `with ${[...new Set(namesIn(flags))].join(" ")}`;
     },
 );
@@ -145,7 +142,7 @@ export async function restart({ target, kind, held }: HostOperation, deadline: D
     await target.service("restart", kind, deadline);
 }
 
-/** A join of ours that was killed left its token on the host; nothing needs it any more. */
+/** Blanks the token that an interrupted join has left on the host. */
 export async function blankLeftToken(
     { target, hostFacts, kind, inputs, cluster }: HostOperation,
     deadline: Deadline,
@@ -159,7 +156,7 @@ function keepsToken(kind: HostOperation["kind"], version: string): boolean {
     return kind === "worker" && version === NEEDS_TOKEN_AT_START;
 }
 
-/** Invalid in the cluster, gone from the host; where one of the two fails, the other is done all the same. */
+/** Invalidates the token in the cluster and blanks it on the host. The second step runs even if the first fails. */
 async function retireJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     const { cluster, target, kind, inputs } = operation;
     const { k0sPath, dataDir, k0sVersion } = cluster.helperFacts;

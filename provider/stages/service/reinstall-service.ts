@@ -32,9 +32,8 @@ export const writeConfigAgain = stage(
 );
 
 /**
- * The service's own file with the changed flags: all else in it stays, its token file and its environment too, and so do
- * drop-ins and whether it is enabled. `k0s install --force` would delete the file first: a host that is cut off in between
- * would be one without a service.
+ * Patches the flags in the service file, and keeps its token file, environment, drop-ins and enabled state. `k0s install --force`
+ * deletes the file first, so a lost connection could leave the host without a service.
  */
 export const rewriteService = milestone(
     "reinstalling k0s",
@@ -43,16 +42,15 @@ export const rewriteService = milestone(
         const { target, kind, held } = operation;
         await held.prove();
         if (unit !== undefined) await putContent(operation, unit, deadline);
-        // Also after a run that was killed in between: systemd would start what it read before.
+        // Reload even if the file is unchanged: an interrupted run may have written it without reloading systemd.
         await target.service("reread", kind, deadline);
         return unit === undefined ? nothingToDo("up to date") : unit.path;
     },
 );
 
 /**
- * What was there before, and k0s started with it: a node that does not come up must not be left so, least of all the only
- * controller. For a controller without a look at the lock, which was stretched for longer than this takes: there may be no API to
- * ask.
+ * Restores the previous files and restarts k0s, so that a node, and above all the only controller, is not left down. A controller
+ * skips the lock check, because the API may be unavailable; its Lease was extended for longer than this takes.
  */
 export const putBack = milestone(
     "restoring the old settings",
@@ -67,7 +65,7 @@ export const putBack = milestone(
     { belongsTogether: true },
 );
 
-/** With what was written. `begun` hears when it is under way; `stopped`: it does not run, and is to be enabled as well. */
+/** Starts k0s with the new settings, and calls `begun` just before. `stopped`: the service is not running, and must also be enabled. */
 export const restartReinstalled = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
@@ -84,7 +82,7 @@ export const restartReinstalled = milestone(
     },
 );
 
-/** Immediately before the restart: the lock is ours, the members are those of the decision, and every other one is healthy. */
+/** Call immediately before the restart. Verifies the lock, that etcd's members are unchanged, and that all other members are healthy. */
 export async function requireRestartable(operation: HostOperation): Promise<{ readonly withoutApi: boolean }> {
     if (operation.kind === "worker") return { withoutApi: false };
     const { members } = await proveUnchanged(operation, RESTARTING);
@@ -111,11 +109,11 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     });
 }
 
-/** False where one more restart could take a k0s away that etcd needs now: this one answers, and another member does not. */
+/** False if a rollback's restart could cost quorum, because this controller responds and another member does not. */
 export async function mayGoBack(operation: HostOperation, deadline: Deadline): Promise<boolean> {
     const { target, kind, inputs, cluster, clusterFacts } = operation;
     if (kind === "worker") return true;
-    // Of one or two, the others have no quorum without it, whatever it answers.
+    // With one or two members, there is no quorum without this controller, whatever its status.
     if (clusterFacts.members.length <= 2) return true;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
     if (status.state !== "answers") return true;

@@ -13,7 +13,7 @@ import { removeUpgradeFiles } from "../upgrade/binary";
 /** Stops and disables the unit, so that nothing restarts k0s between leaving and resetting (observed.md 2). */
 export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
 
-/** The same for a controller whose member is proven to have left etcd. */
+/** Stops a controller whose member is proven to have left etcd, without waiting for its API server. */
 export const stopLeaver = milestone(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
@@ -23,7 +23,7 @@ export const stopLeaver = milestone(
     },
 );
 
-/** The same, with which its cluster ends. */
+/** Stopping the last controller shuts the cluster down. */
 export const stopLastController = milestone("stopping the last controller", ({ timeouts }) => timeouts.stop, stop);
 
 async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void> {
@@ -31,7 +31,7 @@ async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void
     await target.service("stop", kind, deadline);
 }
 
-/** `k0s reset` is best effort, as the matrix has it: what it leaves is cleaned up afterwards, and its reasons are shown. */
+/** `k0s reset` is best effort, as in the node matrix. Its errors are logged, and its leftovers are cleaned up afterwards. */
 export const resetHost = milestone(
     "resetting",
     ({ timeouts }) => timeouts.reset,
@@ -54,7 +54,7 @@ export const resetHost = milestone(
     },
 );
 
-/** Removes what k0s and we put on the host and `k0s reset` leaves behind, the marker last. */
+/** Removes what `k0s reset` leaves of k0s and pulumi-mke, with the marker last. */
 export const cleanFolders = stage(
     "cleaning folders",
     ({ timeouts }) => timeouts.reset,
@@ -65,18 +65,18 @@ export const cleanFolders = stage(
         handleReport(machine, "cleaning folders", report);
         // An upgrade that was refused or failed has not stored `upgrade` in the state.
         await removeUpgradeFiles(machine, deadline);
-        const alsoLeft = await takeAway(machine, deadline);
+        const alsoLeft = await removeManagedFiles(machine, deadline);
         const all = [...left, ...alsoLeft];
         return all.length === 0 ? "clean" : leftBehind(all);
     },
 );
 
-/** Where k0s is not installed there is no more on the host than what a join of ours put there before. */
+/** For a host without k0s, which has only the files that a partial join wrote. */
 export const forgetMachine = milestone(
     "removing managed files",
     COMMAND_SECONDS,
     async (machine: Machine, deadline: Deadline) => {
-        const left = await takeAway(machine, deadline);
+        const left = await removeManagedFiles(machine, deadline);
         return left.length === 0 ? undefined : leftBehind(left);
     },
 );
@@ -85,8 +85,8 @@ function leftBehind(paths: readonly string[]): Outcome {
     return withWarning(`incomplete reset: could not remove ${paths.join(", ")}`);
 }
 
-/** Removes what we put on the host beside k0s, and then the marker that names it (safety.md 15). */
-async function takeAway(machine: Machine, deadline: Deadline): Promise<readonly string[]> {
+/** Removes the files that pulumi-mke created, then the marker that lists them (safety.md 15). */
+async function removeManagedFiles(machine: Machine, deadline: Deadline): Promise<readonly string[]> {
     const { target, progress } = machine;
     const put = putOn(machine);
     let left: readonly string[] = [];
@@ -101,5 +101,5 @@ async function takeAway(machine: Machine, deadline: Deadline): Promise<readonly 
     return left;
 }
 
-/** Left by the cleaning of k0s's folders only because our files were still in them. */
+/** Directories that the earlier cleanup kept only because they still contained managed files. */
 const EMPTIED = [DROP_INS, "/etc/k0s"];

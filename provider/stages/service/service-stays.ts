@@ -9,8 +9,8 @@ const JOURNAL_LINES = 20;
 const NO_ETCD = /Etcd health-check timed out/;
 
 /**
- * Fails, with the end of the journal, once k0s has failed or was restarted that often: then the reason is in the journal,
- * and to wait on is of no use. systemd restarts it every 10 s.
+ * Throws with the end of the journal once k0s has failed or has restarted `restarts` times, because further waiting is pointless.
+ * systemd restarts it every 10 s.
  */
 export async function requireServiceStays(
     operation: Starting,
@@ -30,7 +30,7 @@ export async function requireServiceStays(
     });
 }
 
-/** Without a majority etcd does not serve, and k0s says no more than that (observed.md 5). */
+/** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
 function whyIn(journal: string, { peerAddress, clusterFacts }: Starting): string {
     const others = (clusterFacts?.members ?? [])
         .flatMap(({ peerHosts }) => peerHosts)

@@ -14,30 +14,30 @@ import { requireServiceStays } from "./service-stays";
 import { milestone, stage } from "../stage";
 
 const STAGE = "waiting for k0s";
-/** Its counter is that of systemd, which a start by us sets back. */
+/** Compared with systemd's restart counter, which an explicit start resets. */
 const RESTARTS_TO_GIVE_UP = 3;
 
 /**
- * Waits until k0s itself answers, and for a controller until its member is proven healthy: a Node still says Ready for 40 s
- * after its kubelet has gone (observed.md 5), so Ready alone proves nothing after a start.
+ * Waits until k0s responds and, on a controller, its member is proven healthy. Readiness alone proves nothing after a start, because a
+ * Node stays Ready for 40 s after its kubelet has stopped (observed.md 5).
  */
 export const waitForService = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
-    (operation: HostOperation, deadline: Deadline) => untilItAnswers(operation, {}, deadline),
+    (operation: HostOperation, deadline: Deadline) => untilResponding(operation, {}, deadline),
 );
 
-/** The same after a restart that may not be left before its end is seen, so also where the engine has gone meanwhile. */
+/** The same wait for a restart whose outcome must be observed, even if the engine has exited. */
 export const seeServiceUp = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
-    (operation: HostOperation, deadline: Deadline) => untilItAnswers(operation, { seesItThrough: true }, deadline),
+    (operation: HostOperation, deadline: Deadline) => untilResponding(operation, { seesItThrough: true }, deadline),
     { belongsTogether: true },
 );
 
-async function untilItAnswers(
+async function untilResponding(
     operation: HostOperation,
-    patience: Pick<WaitOptions<true>, "seesItThrough">,
+    options: Pick<WaitOptions<true>, "seesItThrough">,
     deadline: Deadline,
 ): Promise<void> {
     const { target, inputs, kind } = operation;
@@ -46,7 +46,7 @@ async function untilItAnswers(
     await explainedWait<true>(operation, {
         stage: STAGE,
         deadline,
-        ...patience,
+        ...options,
         look: async () => {
             const { status } = await target.probe(paths, deadline);
             if (status.state !== "answers") {
@@ -60,7 +60,7 @@ async function untilItAnswers(
     });
 }
 
-/** Where its Node never registered: it registers again at the start. */
+/** Restarts k0s so that a missing Node registers. */
 export const restartForNode = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
@@ -76,7 +76,7 @@ async function requireQuorumWithout(operation: HostOperation, deadline: Deadline
     const { voters, healthy } = countVoters(facts);
     const own = memberAt(facts.members, operation.peerAddress);
     const others = own?.health === "healthy" ? healthy - 1 : healthy;
-    // Two voters cannot spare either; there the restart itself is the repair that was asked for.
+    // With two voters any restart interrupts quorum, and this restart is the requested repair.
     if (voters <= 2 || others >= majority(voters)) return;
     throw new RefusedError({
         stage: "restarting k0s",
