@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import { afterEach, it } from "mocha";
+import { ACCEPT_DEGRADED } from "../../../provider/model/health";
+import { assertCluster } from "./checks";
+import { Clients } from "./client";
+import { ClientLogs } from "./client-logs";
+import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
+import { Firmware } from "./firmware";
+import { binaryIn } from "./from-blank";
+import { c1, type Machine, machineAt, on, textOf, w1 } from "./machines";
+import { apply, podsOf } from "./pods";
+
+const [w2, w3, w4] = [machineAt("w2", 22), machineAt("w3", 23), machineAt("w4", 24)];
+/** The taint stops a node's own client before the node goes down. */
+const drain = { evictTaint: "example.com/evict=true:NoExecute" };
+const SLOW_WEB = {
+    replicas: 2,
+    template: {
+        spec: {
+            tolerations: null,
+            containers: [
+                {
+                    name: "web",
+                    command: ["sh", "-c", "sleep 30; echo hello > /run/index.html; exec httpd -f -p 8080 -h /run"],
+                },
+            ],
+        },
+    },
+    strategy: { rollingUpdate: { maxSurge: 2 } },
+};
+const labels = { app: "spread" };
+const SPREAD = {
+    ...{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "spread" } },
+    spec: {
+        replicas: 4,
+        selector: { matchLabels: labels },
+        template: {
+            metadata: { labels },
+            spec: {
+                terminationGracePeriodSeconds: 1,
+                nodeSelector: { pool: "a" },
+                topologySpreadConstraints: [
+                    {
+                        maxSkew: 1,
+                        topologyKey: "kubernetes.io/hostname",
+                        whenUnsatisfiable: "DoNotSchedule",
+                        labelSelector: { matchLabels: labels },
+                    },
+                ],
+                containers: [
+                    { name: "app", image: "lab-tools:1", imagePullPolicy: "Never", command: ["sleep", "inf"] },
+                ],
+            },
+        },
+    },
+};
+
+describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab) => {
+    let cluster: DefaultCluster;
+    let logs: ClientLogs;
+    const watchers: (Firmware | ClientLogs)[] = [];
+    const kubectl = (command: string) => on(c1, `k0s kubectl ${command}`);
+    const readyNodesOf = async (app: string) =>
+        (await podsOf(c1, app)).flatMap(({ ready, deleting, node }) => (ready && !deleting ? node : [])).sort();
+
+    async function up(step: string, workers: readonly Machine[]): Promise<void> {
+        await timed(step, () => lab().engine.up(defaultProgram({ ...cluster, workers })));
+        await assertCluster({ ...cluster, workers });
+    }
+
+    // An `after` hook would follow the lab's own, which deletes the machines that are being watched.
+    afterEach(async function () {
+        const { state, parent } = this.currentTest ?? {};
+        if (state !== "failed" && this.currentTest !== parent?.tests.at(-1)) return;
+        for (const watcher of watchers) await watcher.stop();
+    });
+
+    it("runs a Deployment that starts in 30 s and has no budget", async () => {
+        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+        cluster = { controllers: [c1], workers: [], release, pool: { drain, labels: { pool: "a" } } };
+        for (const machine of [w2, w3, w4]) await addMachine(machine);
+        await up("the bootstrap", [w1, w2]);
+        await Clients.start(c1, [w1, w2]);
+        await apply(c1, JSON.stringify(SPREAD));
+        await kubectl("delete pdb web");
+        await kubectl(`patch deployment web -p '${JSON.stringify({ spec: SLOW_WEB })}'`);
+        await kubectl("rollout status deployment/web --timeout=120s");
+        watchers.push((logs = new ClientLogs([w1, w2, w3, w4])));
+        await logs.assertServed();
+    });
+
+    it("replaces all workers without a failed request, although a topology spread counts the cordoned Nodes", async () => {
+        await up("the replacement", [w3, w4]);
+        assert.equal((await readyNodesOf("web")).length, 2);
+        assert.deepEqual(await readyNodesOf("spread"), ["w3", "w3", "w4", "w4"]);
+        await logs.assertServed();
+    });
+
+    it("reboots all workers without a failed request", async () => {
+        const firmware = new Firmware([w3, w4]);
+        watchers.push(firmware);
+        cluster = { ...cluster, pool: { ...cluster.pool, maintenance: { id: "1", reboot: "always" } } };
+        await up("the rolling reboot", [w3, w4]);
+        assert.deepEqual([...firmware.rebooted].sort(), ["w3", "w4"]);
+        await logs.assertServed();
+    });
+
+    it("refuses to replace the worker with a StatefulSet's only volume, and reverts in one run", async () => {
+        await kubectl("delete deployment spread web");
+        await apply(c1, await textOf("applications.yaml"));
+        await kubectl("rollout status statefulset/db --timeout=120s");
+        const container = () => kubectl("get pod db-0 -o jsonpath='{.status.containerStatuses[0].containerID}'");
+        const before = await container();
+        await assert.rejects(
+            up("the refusal", [w1, w4]),
+            /StatefulSet default\/db\) exists only on Node w3[^]*ACCEPT_DEGRADED=w3 pulumi up/,
+        );
+        await up("the revert", [w3, w4]);
+        assert.deepEqual([await container(), await readyNodesOf("db")], [before, ["w3"]]);
+    });
+
+    it("replaces that worker in one run with the advised override, and names the StatefulSet", async () => {
+        await assert.rejects(up("the refusal", [w2, w4]), /exists only on Node w3/);
+        process.env[ACCEPT_DEGRADED] = "w3";
+        await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED));
+        assert.match(lab().engine.output.join("\n"), /warning: .*StatefulSet default\/db has 0 of 1 Ready pods/);
+    });
+});
