@@ -5,7 +5,7 @@ import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
 import { conditionOf, faultTolerance, isExplainedByCluster, operationsOf, ownerInWords, STATE_WORDS } from "./text";
 
-/** One page that needs nothing else: it may be sent, printed, and read on a phone. */
+/** A self-contained page that can be sent, printed or read on a phone. */
 export function inspectionAsHtml(inspection: Inspection): string {
     const { clusters } = inspection;
     const hosts = inspection.hosts
@@ -34,7 +34,7 @@ ${hosts.map(hostIn)}
 `.html;
 }
 
-/** What wants a person comes first, on a phone above all. */
+/** Hosts that need attention come first, which matters most on a small screen. */
 const URGENCY: Readonly<Record<HostState, number>> = { refused: 0, unknown: 0, drift: 1, "as-described": 2 };
 
 function clusterIn(cluster: ClusterReport): Markup {
@@ -86,7 +86,7 @@ function planIn(operation: string, foresight: Foresight): Markup {
     return markup`<section><h4>${operation}: ${does}</h4>${list("", notes)}<ol>${numbered}</ol></section>`;
 }
 
-/** Nothing where there is none. */
+/** An empty list is omitted, with its title. */
 function list(title: string, items: readonly string[]): Markup {
     if (items.length === 0) return markup``;
     const heading = title === "" ? markup`` : markup`<p class="title">${title}</p>`;

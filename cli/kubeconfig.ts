@@ -59,7 +59,7 @@ function notMade(user: string): InputError {
     });
 }
 
-/** Whoever reads the path meanwhile finds the old file or the new one, whole. */
+/** Replaces the file atomically, so that a concurrent reader never sees partial content. */
 function writeSecret(path: string, text: string): void {
     const temporary = `${path}.${process.pid}.partial`;
     try {

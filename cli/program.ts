@@ -14,7 +14,7 @@ import { restore } from "./restore";
 import { STANDARD_INPUT } from "./subjects";
 import { EXIT, type ExitCode, type Terminal } from "./terminal";
 
-/** Arguments that no command takes. */
+/** Invalid command-line arguments. */
 class UsageError extends Error {}
 
 const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, backup, restore, defrag];
@@ -54,7 +54,7 @@ function frame(): Argv {
             .strict()
             .demandCommand(1, "a command is required")
             .exitProcess(false)
-            // Without a message it is a command that failed.
+            // yargs passes no message if a command's handler has thrown.
             .fail((message: string | null, error) => {
                 throw message === null ? error : new UsageError(message);
             })

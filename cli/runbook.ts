@@ -34,7 +34,7 @@ export function standaloneSection(topic: string): string {
         : section;
 }
 
-/** What stands in the runbook's commands for something of a cluster, and what is said of it where nobody knows what it is. */
+/** The example values in the runbook's commands, each with the placeholder to use if the real value is unknown. */
 const EXAMPLES = {
     "10.0.0.1 10.0.0.2 10.0.0.3": "ADDRESSES",
     "c3.example.org": "HOST",
@@ -56,12 +56,12 @@ const isExample = new RegExp(
     "g",
 );
 
-/** The section with this in the place of its examples; what is not given stays. */
+/** Replaces example values in the section. Those without a replacement stay. */
 export function inPlaceOfExamples(section: string, values: Partial<Readonly<Record<Example, string>>>): string {
     return section.replace(isExample, (example) => values[example as Example] ?? example);
 }
 
-/** What the runbook calls the node in question. */
+/** Maps the runbook's example node to the affected node. */
 export function examplesFor({ name, host, address, memberId }: MeantNode): Partial<Record<Example, string>> {
     return {
         ...(name !== undefined && { c3: name }),
@@ -75,8 +75,8 @@ export function examplesFor({ name, host, address, memberId }: MeantNode): Parti
 }
 
 /**
- * The section for this cluster. Where several could be meant, a word in capitals stands for it, and they are listed before the
- * section: an example's name may be that of another node here.
+ * Fills in the section for this cluster. An ambiguous value becomes an upper-case placeholder, with its candidates listed first.
+ * Example values must not remain, because they might name a real node.
  */
 export function filledIn(section: string, { nodes, workers, controllers, helpers, locks }: Meant): string {
     const own = onlyOne(nodes) ?? {};
@@ -110,7 +110,7 @@ export function filledIn(section: string, { nodes, workers, controllers, helpers
     return [...lists, text.replace(/^# helper\b/gm, () => `# helper${where}`)].join("");
 }
 
-/** These are commands to copy, and a member of etcd may call itself `x; reboot` or `x --all`. */
+/** Drops values that are unsafe to paste into a shell. An etcd member can name itself `x; reboot` or `x --all`. */
 function plainOnes(values: Partial<Record<Example, string>>): Partial<Record<Example, string>> {
     const isPlain = ([example, value]: [string, string]): boolean =>
         (example.includes(" ") ? value.split(" ") : [value]).every((word) => /^[A-Za-z0-9:][\w.:-]*$/.test(word));

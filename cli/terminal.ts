@@ -1,4 +1,4 @@
-/** Where a command reads and writes; a process has all of it. */
+/** A command's standard streams. `process` satisfies this interface. */
 export interface Terminal {
     readonly stdin: AsyncIterable<string | Uint8Array>;
     readonly stdout: Output;
@@ -12,21 +12,20 @@ interface Output {
     readonly columns?: number;
 }
 
-/** How a command ends. */
 export const EXIT = {
-    /** Done; of a look: all is as described. */
+    /** Success. For `inspect`, everything is in sync. */
     fine: 0,
-    /** It could not be done, or not be looked at. */
+    /** The command failed, or a host or cluster could not be inspected. */
     failed: 1,
     drift: 2,
     refused: 3,
-    /** The arguments, or what they name, are wrong. */
+    /** Invalid arguments or input file. */
     usage: 4,
 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Says how far it is: in one line that changes on a terminal, else in a line each. `end` leaves a line of its own. */
+/** Reports progress on one updating line on a terminal, or otherwise line by line. `end` clears the updating line. */
 export function progressOn({ stderr }: Terminal): {
     readonly told: (what: string, done: number, total: number) => void;
     readonly end: () => void;

@@ -185,7 +185,7 @@ describe("finding a helper controller", () => {
         "at the first contact": {},
         "before a change": { clusterId: CLUSTER_ID },
     })) {
-        it(`refuses ${when} when only etcd differs: one was restored alone, and nobody says which is right`, async () => {
+        it(`refuses ${when} if only the etcd clusters differ, as after a separate restore`, async () => {
             const machines = { "10.0.0.1": restored(1), "10.0.0.2": {}, "10.0.0.3": {} };
             await assert.rejects(connect(machines, { pins }), (error: RefusedError) => {
                 assert.ok(error instanceof RefusedError);

@@ -17,7 +17,7 @@ function leaseWith(annotations: Readonly<Record<string, string>>): ReturnType<ty
     return parseLease({ metadata: { name: "l", namespace: "kube-system", uid: "u", annotations } });
 }
 
-describe(`notes in the cluster, damaged (${FUZZ})`, () => {
+describe(`corrupted records (${FUZZ})`, () => {
     it("of operations are either ignored or usable, and intact ones are kept", () => {
         fc.assert(
             fc.property(altered(RECORD), altered([OTHER, OTHER]), (latest, earlier) => {

@@ -177,7 +177,7 @@ describeHosts("the backup script", () => {
         ["without the snapshot", "rm /run/content/etcd-snapshot.db", /the archive lacks etcd-snapshot\.db/],
         ["empty", k0s("exit 0"), /the archive lacks k0s\.yaml/],
     ] as const) {
-        it(`takes no archive for good that is ${what}`, () => {
+        it(`rejects an archive that is ${what}`, () => {
             const { exitCode, stderr, seen } = backUp({}, prepare, LIST);
             assert.equal(exitCode, 1);
             assert.match(stderr, message);

@@ -44,7 +44,7 @@ chmod +x /run/fake/k0s /run/fake/curl`;
 
 describeHosts("a disk that rejects writes", () => {
     for (const [kind, [breaks, mends, told]] of Object.entries(BROKEN)) {
-        it(`and is ${kind} is named by each program that writes, which leaves nothing there and works once it is mended`, () => {
+        it(`fails every writing script cleanly while it is ${kind}, and works after a repair`, () => {
             for (const [name, values, at] of WRITING) {
                 const step = [name, { ...values, ...at("/srv/disk/there") }] as const;
                 const look = "ls -A /srv/disk/there";

@@ -73,7 +73,7 @@ while [ "$index" -lt ${answers.length} ]; do status; echo; index=$((index + 1));
     }
 }
 
-describe(`what a host says, damaged (${FUZZ})`, () => {
+describe(`corrupted host output (${FUZZ})`, () => {
     it("yields no script result without the end marker, whatever surrounds it", () => {
         const noise = fc.constantFrom("", "Welcome!\n", "===== ", "\n\n", "\0\u001b[2J");
         const code = fc.nat(255);

@@ -45,7 +45,7 @@ const WHOLE = answer({
     "k0sctl-lock": "5 laptop-123",
 }).split("\n");
 
-describe(`what a host answers (FUZZ_SEED=${FUZZ_SEED})`, () => {
+describe(`hostile host output (FUZZ_SEED=${FUZZ_SEED})`, () => {
     it("never puts control characters into facts or errors", () => {
         const random = new Random(FUZZ_SEED);
         const below = (limit: number): number => Math.floor(random.next() * limit);

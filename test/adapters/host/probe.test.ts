@@ -218,7 +218,7 @@ describe("the host probe, run on this machine", () => {
     }
 
     for (const [shell, args] of SHELLS) {
-        it(`finds under ${shell} what is there, and nothing secret`, function () {
+        it(`reports an installation without its secrets under ${shell}`, function () {
             skipWithout(this, shell);
             mkdirSync(join(directory, "data/etcd/member/snap"), { recursive: true });
             writeFileSync(join(directory, "data/etcd/member/snap/db"), "");
@@ -250,7 +250,7 @@ describe("the host probe, run on this machine", () => {
             assert.ok(!inspect(facts, { depth: null }).includes("c2VjcmV0"));
         });
 
-        it(`finds under ${shell} that nothing is there`, function () {
+        it(`reports a blank host under ${shell}`, function () {
             skipWithout(this, shell);
             const facts = probe(shell, args);
             assert.deepEqual(facts.data, {

@@ -28,7 +28,7 @@ function registry(documents: readonly unknown[], archive = ARCHIVE): Registry {
     return { manifest, blob: async () => Readable.from([archive]) } as unknown as Registry;
 }
 
-describe(`what a registry says, damaged (${FUZZ})`, () => {
+describe(`a corrupted registry response (${FUZZ})`, () => {
     const manifest = artifact({ content: ARCHIVE, mediaType: TAR, title: "bin/k0s" });
 
     it("yields a clear refusal or a verifiable layer", async () => {

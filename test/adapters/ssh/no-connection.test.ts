@@ -46,7 +46,7 @@ describe("the error for a host that is unreachable by SSH", () => {
         ["cipher", { cipher: ["3des-cbc"] }, "3des-cbc", "Ciphers"],
         ["MAC", { hmac: ["hmac-md5"], cipher: ["aes256-ctr"] }, "hmac-md5", "MACs"],
     ] as const) {
-        it(`because they have no ${what} in common is told once, with what both sides offer`, async () => {
+        it(`lists both sides' offers once if they have no ${what} in common`, async () => {
             let connections = 0;
             const port = await listening(
                 new Server({ hostKeys: [newSshKey()], algorithms: algorithms as never }, (client) => {

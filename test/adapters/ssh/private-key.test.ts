@@ -44,7 +44,7 @@ const reasonFor = (connection: Record<string, string>): string | undefined =>
 describe("a private key in PKCS#8", () => {
     for (const [type, { privateKey, publicKey, digest }] of Object.entries(PAIRS)) {
         for (const passphrase of [undefined, "open sesame"]) {
-            it(`of ${type}${passphrase === undefined ? "" : ", encrypted,"} signs as what it is`, () => {
+            it(`of ${type}${passphrase === undefined ? "" : ", encrypted,"} produces a valid signature`, () => {
                 const read = readPrivateKey(pkcs8(privateKey, passphrase), passphrase);
                 assert.ok("key" in read, JSON.stringify(read));
                 const data = Buffer.from("to be signed");

@@ -6,14 +6,14 @@
 #      MANIFEST (optional; the content of pulumi-mke/manifest.json)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
 #
-# The archive is that of `k0s backup`, and `k0s restore` takes it. In front of it stand the files it leaves out, below
-# pulumi-mke/, which a restore does not look at. It gets its name only when it is whole; what a killed backup left is
-# removed by the next one. k0s makes its own temporary files in there, too: they hold the cluster's keys.
+# The archive is that of `k0s backup`, so `k0s restore` accepts it. The files that k0s omits are prepended under pulumi-mke/,
+# which it ignores. The archive gets its final name only when complete, and the next backup removes what a killed one left. k0s's
+# temporary files go into the same work directory, because they hold the cluster's keys.
 
 umask 077
 images=$DATA_DIR/images
 
-# Their names end with the process that works on them; an archive in transfer belongs to none any more.
+# A work directory's name ends with the PID of its process. An archive that awaits its transfer has no process.
 remove_leftovers() {
     for left in "$DIRECTORY"/.unfinished-*; do
         if [ -d "$left" ] && ! kill -0 "${left##*-}" 2>/dev/null; then rm -rf "$left"; fi
@@ -76,7 +76,7 @@ require_space() {
         fail "$DIRECTORY has $((free / 1024)) MiB of free space, and a backup may need $((needed / 1024)) MiB"
 }
 
-# k0s says which file it was started with; a restore looks for k0s.yaml.
+# k0s may have been started with a differently named file, but a restore expects k0s.yaml.
 take_configuration() {
     config=$(sed -n 's/^ *StartupConfigPath: *//p' /run/k0s/k0s.yaml 2>/dev/null | head -n 1)
     [ -n "$config" ] || return 0
@@ -93,7 +93,7 @@ take_unit() {
     [ ! -f "$unit" ] || cp -p "$unit" "$work/tree/pulumi-mke/"
 }
 
-# mirror DIRECTORY: with its owner and mode, so that unpacking changes none.
+# mirror DIRECTORY: recreates it in the tree with its owner and mode, so that unpacking changes neither.
 mirror() {
     [ ! -d "$work/tree/pulumi-mke/files$1" ] || return 0
     mirror "$(dirname "$1")"
@@ -119,10 +119,10 @@ take_files() {
     done
 }
 
-# A tar archive of the tree without its end, so that another may follow.
+# Packs the tree without tar's end-of-archive blocks, so that k0s's archive can be appended.
 pack_tree() {
     cd "$work/tree" || exit 1
-    # A head for each entry, two blocks more for a long name, and the content, in blocks of 512 bytes.
+    # Count the 512-byte blocks: a header for each entry, two more for a long name, and the content.
     longest=100
     ! tar --version 2>&1 | grep -q -i busybox || longest=99
     blocks=$(find -- * -exec stat -c '%s %F/%n' {} + | awk -v longest="$longest" '
@@ -156,7 +156,7 @@ require_whole() {
     done
 }
 
-# Of our own archives, by their names, the oldest go.
+# Deletes the oldest of pulumi-mke's archives, which are recognised and ordered by name.
 remove_old() {
     for old in "$DIRECTORY"/*; do
         [ "$old" != "$final" ] || continue

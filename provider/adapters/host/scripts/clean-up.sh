@@ -18,7 +18,7 @@ remove_directory() {
         return 0
     fi
     [ -d "$1" ] || { left "$1 (not a directory)"; return 0; }
-    # Through a link further up the kernel's list of mounts has another spelling: all checks use the true path.
+    # The kernel lists mounts by resolved path, and a parent may be a symlink, so all checks use the resolved path.
     true_path=$(cd "$1" && pwd -P)
     refuse_system_path "$true_path"
     unmount_all mounts_below "$true_path"
@@ -53,7 +53,7 @@ remove_services() {
         for link in /etc/systemd/system/*.wants/"$service.service"; do
             [ ! -L "$link" ] || remove_file "$link"
         done
-        # Of drop-ins only k0sctl's and ours; others are the user's, and do nothing without the service.
+        # Remove only the drop-ins of k0sctl and pulumi-mke. The user's have no effect without the service.
         for drop_in in "/etc/systemd/system/$service.service.d/env.conf" \
             "/etc/systemd/system/$service.service.d"/pulumi-mke*.conf; do
             remove_file "$drop_in"

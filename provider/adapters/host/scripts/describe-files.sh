@@ -1,8 +1,7 @@
 #!/bin/sh
 # in:  FILES (one path a line)
-# out: a line for each, in their order: `absent`, or `<kind> <mode> <user> <group> <sha256> <size> <seconds since 1970>`. Links are
-#      followed. The kind is file, directory or other; an owner without a name stands as its number; `-` stands for a sum that is of
-#      no use.
+# out: one line per path, in order: `absent`, or `<kind> <mode> <user> <group> <sha256> <size> <mtime>`. Follows symlinks. The
+#      kind is file, directory or other. An owner without a name is numeric, and the checksum is `-` except for files.
 
 named() {
     case $1 in UNKNOWN | '') printf '%s' "$2" ;; *) printf '%s' "$1" ;; esac

@@ -2,7 +2,7 @@
 # in:  K0S, ROLE (controller or worker), FLAGS (one a line, no secrets)
 # out: nothing of use. Fails, as k0s does, if the service is there already.
 
-# For OpenRC k0s writes them into a script between quotes, and otherwise as they are (1.36.3): `command_args="'worker' '--a=b' "`.
+# For OpenRC, k0s 1.36.3 quotes flags without escaping them: `command_args="'worker' '--a=b' "`.
 spelled() {
     if has_systemd || ! have rc-service; then
         printf '%s' "$1"

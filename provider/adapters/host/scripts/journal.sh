@@ -2,8 +2,8 @@
 # in:  SERVICE (k0scontroller or k0sworker), LINES_WANTED
 # out: the last lines of its log, without those that look like secrets
 #
-# Of the service's current start only: an older one may have failed for a reason that is mended. Where systemd restarted
-# it, the reason lies in the start before, and all lines count.
+# Shows only the current invocation, because an earlier one may have failed for a reason that is fixed. If systemd has restarted
+# the service, the cause is in the previous invocation, so all of them are included.
 
 invocation() {
     id='' restarts=0
@@ -18,7 +18,7 @@ END
     [ "${restarts:-0}" = 0 ] && printf '%s' "$id"
 }
 
-# What the service says carries one field, what systemd says about it the other.
+# The service's own messages carry the first field, and systemd's messages about it the second.
 from_journal() {
     id=$(invocation) || id=
     if [ -n "$id" ]; then

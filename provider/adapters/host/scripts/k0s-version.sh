@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  K0S
-# out: what `k0s version` says, or nothing if there is no such program or it does not run
+# out: the output of `k0s version`, or nothing if the binary is missing or does not run
 
 if [ -f "$K0S" ] && [ -x "$K0S" ]; then
     limited 20 "$K0S" version 2>/dev/null || true

@@ -79,7 +79,7 @@ remove_all() {
     fi
 }
 
-# Its entries, hidden ones too, without the directory itself.
+# Empties a directory, including its hidden entries.
 remove_content() {
     for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do
         if [ -e "$entry" ] || [ -L "$entry" ]; then remove_all "$entry"; fi

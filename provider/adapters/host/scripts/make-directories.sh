@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DIRECTORIES (lines `<mode> <path>`, outer ones first)
-# out: nothing. Those that are missing are made, for root; what is there already stays as it is.
+# out: nothing. Creates missing directories, owned by root, and leaves existing ones unchanged.
 
 while IFS=' ' read -r mode directory; do
     [ -n "$directory" ] || continue

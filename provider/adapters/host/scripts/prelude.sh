@@ -1,5 +1,5 @@
 #!/bin/sh
-# Functions for all programs; sent in front of each. Nothing here runs by itself.
+# Shared functions, prepended to every script. This file only defines them.
 
 fail() {
     printf '%s\n' "$*" >&2
@@ -23,7 +23,7 @@ limited() {
 # One line of base64 of standard input.
 to_base64() {
     if have base64; then
-        # -w is not POSIX; who does not know it has read nothing yet.
+        # -w is not POSIX. A base64 without it fails before it reads any input.
         base64 -w 0 2>/dev/null || base64 | tr -d '\n'
     else
         openssl base64 -A
@@ -49,7 +49,7 @@ sha256_of() {
     fi
 }
 
-# Some put spaces in front of it.
+# Some implementations of wc pad the number with spaces.
 size_of() {
     wc -c <"$1" | {
         read -r size || true
@@ -62,7 +62,7 @@ without_secrets() {
     grep -a -v -i -E '[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer '
 }
 
-# Most programs ask for some: the shell reads it itself.
+# Uses shell builtins where possible, because most scripts call it.
 first_line() {
     line=''
     if [ -r "$1" ]; then IFS= read -r line <"$1" 2>/dev/null || true; fi
@@ -72,7 +72,7 @@ first_line() {
     esac
 }
 
-# "" where the machine has none.
+# Prints nothing if the machine has no ID.
 machine_id() {
     for file in /etc/machine-id /var/lib/dbus/machine-id; do
         id=$(first_line "$file")
@@ -81,15 +81,14 @@ machine_id() {
     printf '%s' "$id"
 }
 
-# token_in MARKER: the token of our marker; "" where there is no marker. Inside a text of JSON the quotes are escaped.
+# token_in MARKER: prints the marker's token, if any. The pattern cannot match inside a JSON string, whose quotes are escaped.
 token_in() {
     [ -r "$1" ] || return 0
     grep -o '"token"[[:space:]]*:[[:space:]]*"[^"]*"' "$1" | head -n 1 | sed 's/.*"\([^"]*\)"$/\1/' || true
 }
 
-# in: ON_MARKER (path of our marker), ON_MACHINE ("" = not compared), ON_TOKENS (`=<token>` a line, `=` for no marker;
-# "" = not compared). Ends the program on any other machine than the one that was decided on. Programs that only look have
-# no such values.
+# Exits unless this is the machine that the operation was planned for. Reads ON_MARKER (the marker's path), ON_MACHINE and
+# ON_TOKENS (one `=<token>` per line, `=` for no marker). An empty value is not compared. Read-only scripts do not set them.
 on_machine() {
     [ -n "${ON_MARKER:-}" ] || return 0
     found_id=$(machine_id)
@@ -102,7 +101,7 @@ on_machine() {
     exit 86
 }
 
-# Short pause between two looks; some old sleeps know whole seconds only.
+# A short pause between polls. Some old versions of sleep accept only whole seconds.
 pause() {
     sleep 0.2 2>/dev/null || sleep 1
 }
@@ -111,7 +110,7 @@ has_systemd() {
     [ -d /run/systemd/system ] && have systemctl
 }
 
-# Files that may hold the definition of service NAME.
+# unit_file NAME: the path of the service's definition.
 unit_file() {
     if has_systemd; then
         printf '/etc/systemd/system/%s.service' "$1"

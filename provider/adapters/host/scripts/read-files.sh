@@ -12,7 +12,7 @@ printf '%s\n' "$FILES" | while IFS= read -r file; do
         continue
     fi
     size=$(size_of "$file")
-    # not -gt: without a size nothing is read
+    # Negated instead of -gt, so that an unknown size also fails.
     if ! [ "$size" -le "$LIMIT" ]; then
         echo "failed $file has $size bytes; at most $LIMIT are read"
         continue

@@ -1,7 +1,7 @@
 #!/bin/sh
 # in:  FILES (one path a line), DIRECTORIES (one a line, inner ones first)
-# out: a line for each file that could not be removed. What a writing that was cut off left beside it goes too. Of the directories
-#      only empty ones go; never through a link.
+# out: a line for each file that could not be removed. Also removes interrupted uploads next to the files. Removes only empty
+#      directories, and never through a symlink.
 
 while IFS= read -r file; do
     [ -n "$file" ] || continue

@@ -2,8 +2,8 @@
 # in:  COMMAND (the program's own), LOCK_FILE
 # out: first line its exit code, then the end of what it said, without lines that look like secrets; or `busy`
 #
-# This very shell reads it, so that no process list shows it; in a shell of its own, which it may leave. There is no `||` around
-# it: a `set -e` in it would have no effect.
+# The command runs through `eval`, so that no process list shows it, and in a subshell, so that it may call `exit`. It must not be
+# wrapped in `||`, which would disable its own `set -e`.
 
 # This shell outlives its connection and holds the lock until the command ends. A daemon that the command starts must not inherit it.
 if have flock && [ -w "${LOCK_FILE%/*}" ]; then

@@ -1,13 +1,13 @@
 #!/bin/sh
 # in:  ACTION (start stop end restart enable disable reread), SERVICE (k0scontroller or k0sworker)
-# out: nothing of use. All are fine when it is so already; stop, end and disable also when there is no such service.
+# out: nothing. Succeeds if the service is already in that state; stop, end and disable also if it does not exist.
 #
-# Stop ends when the daemon and what it started are gone. The unit has KillMode=process: of a k0s that was killed, or
-# that idles after it left etcd, programs may remain. Those from the data directory's bin and those in the unit's
-# control group are ended; containers and their shims stay, they are the business of `k0s reset`.
+# `stop` returns once the daemon and its children have exited. The unit has KillMode=process, so children can survive a k0s that
+# was killed or that idles after leaving etcd. Processes from the data directory's bin or in the unit's cgroup are killed.
+# Containers and their shims are left to `k0s reset`.
 #
-# End is for a controller that has left etcd. Its API server serves nothing without its etcd, and does not end either: k0s waits
-# 15 s for its answer about a lease and 20 s for its end (1.36.3). So it is killed as soon as k0s stops, and until it has.
+# `end` is for a controller that has left etcd. Its API server neither serves nor exits, and k0s 1.36.3 would wait 15 s for a
+# Lease request and 20 s for its exit. So the API server is killed repeatedly until k0s has stopped.
 
 data_dir_of_service() {
     file=$(unit_file "$SERVICE")
@@ -25,14 +25,14 @@ pids_in_cgroup() {
     done
 }
 
-# One program for all links: a readlink each would be hundreds of processes a look.
+# One ls for all links, because a readlink for each would start hundreds of processes per poll.
 pids_from_bin() {
     # shellcheck disable=SC2012 # ls is asked for the links' targets
     ls -l /proc/[0-9]*/exe 2>/dev/null | BIN=$bin awk '
         index($0, "/exe -> " ENVIRON["BIN"] "/") { sub(/.*\/proc\//, ""); sub(/\/exe -> .*/, ""); print }'
 }
 
-# Prints `<pid>` of each program that should be gone.
+# Prints the PID of each process that must exit.
 remaining() {
     { pids_in_cgroup; pids_from_bin; } | sort -u | while IFS= read -r pid; do
         program=$(readlink "/proc/$pid/exe" 2>/dev/null) || continue
@@ -63,7 +63,7 @@ names_remaining() {
     done
 }
 
-# Ends with this program, however that ends.
+# The loop stops when this script exits, for whatever reason.
 kill_api_servers() {
     while kill -0 $$ 2>/dev/null; do
         remaining | while IFS= read -r pid; do

@@ -1,7 +1,7 @@
 #!/bin/sh
 # in:  TEMPORARY (as upload-begin named it), FILE, SIZE, SHA256 (hex), MODE (octal), OWNER (`<user>:<group>`),
 #      NEW (`yes`: nothing may have the name of FILE)
-# out: `<size> <seconds since 1970>` of its writing. TEMPORARY, if it is what it should be, becomes FILE; otherwise it is removed.
+# out: `<size> <mtime>`. TEMPORARY is renamed to FILE if its size and checksum match, and removed otherwise.
 
 trap 'rm -f "$TEMPORARY"' EXIT
 trap 'exit 143' HUP INT TERM

@@ -2,8 +2,8 @@
 # in:  FILE, MODE (octal), CONTENT (base64), SIZE (bytes of the content)
 # out: nothing. FILE gets its new content in one step; a symbolic link of that name is replaced.
 #
-# Two that write there take turns, and the second looks at machine and marker again: a marker replaces only the one that
-# was decided on (on_machine).
+# Concurrent writers are serialised, and each repeats on_machine under the lock, so that a new marker replaces only the one that
+# the plan was based on.
 
 [ ! -d "$FILE" ] || fail "$FILE is a directory"
 directory=$(dirname "$FILE")
