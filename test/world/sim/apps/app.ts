@@ -178,8 +178,8 @@ export class App {
         const missing = new Set(
             nodes.filter((node) => hasLabels(node, this.options.nodeSelector)).map(({ metadata }) => metadata.name),
         );
-        for (const pod of this.pods) if (!missing.delete(nodeOf(pod.object) ?? "")) pod.terminate();
-        for (const name of missing) this.createPod(owner).bind(name);
+        for (const pod of this.pods) if (!missing.delete(pod.daemonOf ?? "")) pod.terminate();
+        for (const name of missing) this.createPod(owner).daemonOf = name;
     }
 
     private createPod(owner: KubeObject, stableName?: string): AppPod {
@@ -199,11 +199,13 @@ export class App {
 
     private place(pod: AppPod, nodes: readonly KubeObject[], pinned: string | undefined): void {
         const { options, cluster } = this;
+        // A DaemonSet's pod ignores cordons and taints, but needs room like any other.
+        const own = nodes.filter(({ metadata }) => metadata.name === pod.daemonOf).map((one) => ({ ...one, spec: {} }));
         const node =
             nodes.find(({ metadata }) => metadata.name === pinned) ??
             schedule({
                 options,
-                nodes,
+                nodes: pod.daemonOf === undefined ? nodes : own,
                 siblings: this.pods.map(({ object }) => object),
                 volumeAffinity: this.volumes.get(pod.claimName),
                 requestedCpu: (name) => cluster.apps.requestedCpu(name),

@@ -10,6 +10,8 @@ import { type AppOptions, isActive, nodeOf, scheduledStatus, type Waiting } from
 const CNI_PODS = ["kube-router", "calico-node"];
 
 export class AppPod {
+    /** The Node that a DaemonSet has created this pod for. */
+    daemonOf: string | undefined;
     private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
     private readonly since = new Map<string, number>();
 

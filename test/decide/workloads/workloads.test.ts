@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
+import { finalRule, mayProceed } from "../../../provider/decide/workloads/outcomes";
+import { isAwaited, lastServingPod, shortfallOf, workloadsToNote } from "../../../provider/decide/workloads/recovery";
+import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
+import type { WorkloadPod } from "../../../provider/model/workloads";
+import { node } from "../build";
+
+const owner = { apiVersion: "apps/v1", kind: "StatefulSet", namespace: "shop", name: "db" };
+const noted = { ...owner, ready: 2, isScalable: true };
+const SKEWED = "1 node(s) didn't match pod topology spread constraints";
+
+function pod(name: string, more: Partial<WorkloadPod> = {}, spec = {}): WorkloadPod {
+    return {
+        ...parseWorkloadPod({ metadata: { name, uid: name, namespace: "shop" }, spec }),
+        owner,
+        state: "ready",
+        ...more,
+    };
+}
+
+describe("a workload after a drain", () => {
+    const inZone = (name: string, zone: string) => ({ ...node(name), labels: { zone } });
+    const causeOf = (more: Partial<WorkloadPod>, zone = "b") =>
+        shortfallOf(
+            {
+                ...noted,
+                replicas: 2,
+                pods: [pod("db-0"), pod("db-1", { state: "unschedulable", spreadKeys: ["zone"], ...more })],
+            },
+            { nodeName: "w1", lostClaims: [], nodes: [inZone("w1", "a"), inZone("w2", zone)] },
+        )?.cause;
+
+    it("is excused by a topology spread only if deleting the Node removes its domain", () => {
+        assert.equal(causeOf({ problem: SKEWED }), "spread");
+        assert.equal(causeOf({ problem: SKEWED }, "a"), "unschedulable");
+        assert.equal(causeOf({ problem: `${SKEWED} (missing required label)` }), "unschedulable");
+    });
+
+    it("does not count a terminating pod", () => {
+        assert.equal(causeOf({ state: "ended" }), "starting");
+    });
+
+    it("is given up after a minute if an owner of an unknown kind creates no pod", () => {
+        const shortfall =
+            shortfallOf({ ...noted, replicas: undefined, pods: [] }, { nodeName: "w1", lostClaims: [], nodes: [] }) ??
+            assert.fail();
+        const proceeds = (unchangedFor: number) =>
+            mayProceed([shortfall], finalRule(true), { unchangedFor, isExpired: false });
+        assert.deepEqual([59_000, 60_000].map(proceeds), [false, true]);
+    });
+
+    it("is not awaited for a Job, a bare pod, or a pod that runs to completion", () => {
+        const pods = [
+            pod("a"),
+            pod("b", { owner: { ...owner, kind: "Job" } }),
+            pod("c", { owner: undefined }),
+            pod("d", {}, { restartPolicy: "Never" }),
+        ];
+        assert.deepEqual(pods.filter(isAwaited), [pods[0]]);
+    });
+
+    it("keeps the count of its own Node's note, and that of another Node's for an hour", () => {
+        const countAfter = (nodeName: string, writtenAt: number) =>
+            workloadsToNote({ nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] }, [
+                { nodeName: "w1", writtenAt: 0, workloads: [noted], lostClaims: [] },
+            ])[0]?.ready;
+        assert.deepEqual([countAfter("w1", 4e6), countAfter("w2", 3e6), countAfter("w2", 4e6)], [2, 2, 1]);
+    });
+
+    it("keeps its lowest ordinal running while the others move", () => {
+        const workload = { ...noted, replicas: 2, pods: [pod("db-10"), pod("db-9")] };
+        assert.equal(lastServingPod(workload, new Set(["db-9", "db-10"]))?.name, "db-9");
+        assert.equal(lastServingPod(workload, new Set(["db-9"])), undefined);
+    });
+});
+
+describe("data on a host", () => {
+    const nodeTerms = [[{ key: "disk", operator: "In", values: ["1"] }]];
+    const volumes = [{ name: "disk", claim: "shop/a-data", isHostPath: true, nodeTerms }];
+    const labels = { disk: "1" };
+    const isStranded = (user: WorkloadPod, others = {}) =>
+        strandedVolumes({
+            node: { name: "w1", labels },
+            pods: [user],
+            volumes,
+            remaining: [{ name: "w2", labels: others }],
+        }).length > 0;
+    const user = pod("a", { claims: ["a-data"] });
+
+    it("is stranded unless another Node shares the volume", () => {
+        assert.deepEqual([isStranded(user), isStranded(user, labels)], [true, false]);
+    });
+
+    it("excludes ephemeral volumes and those of DaemonSets", () => {
+        assert.equal(isStranded(pod("a", {}, { volumes: [{ name: "data", ephemeral: {} }] })), false);
+        assert.equal(isStranded({ ...user, owner: { ...owner, kind: "DaemonSet" } }), false);
+    });
+
+    it("includes a hostPath unless it is read-only or a socket", () => {
+        const writes = (readOnly: boolean, type = "") =>
+            pod(
+                "a",
+                {},
+                {
+                    volumes: [{ name: "v", hostPath: { type } }],
+                    containers: [{ volumeMounts: [{ name: "v", readOnly }] }],
+                },
+            ).writesHostPath;
+        assert.deepEqual([writes(false), writes(true), writes(false, "Socket")], [true, false, false]);
+    });
+});
