@@ -9,6 +9,7 @@ import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
 import type { DiffResult } from "./state/diff";
 import type { Bag } from "./model/bag";
+import { STORED_LIMIT } from "./model/cascade";
 import { STORED_MANIFEST } from "./model/manifest";
 import type { NodeOutputs } from "./state/outputs";
 import { toldOnce } from "./basics/told-once";
@@ -183,8 +184,8 @@ const load = {
     delete: () => require("./operations/delete/delete") as Pick<Operations, "remove">,
 };
 
-/** Pulumi passes on what `check` returned. The manifest stays among the inputs, and is not echoed as an output. */
-function asChecked({ [STORED_MANIFEST]: _, ...inputs }: Bag): GivenInputs {
+/** Pulumi passes on what `check` returned. Hidden inputs are not echoed as outputs. */
+function asChecked({ [STORED_MANIFEST]: _, [STORED_LIMIT]: _limit, ...inputs }: Bag): GivenInputs {
     return inputs as unknown as GivenInputs;
 }
 

@@ -101,6 +101,11 @@ export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<stri
  */
 export const getKubeconfig: typeof getKubeconfigOutput = getKubeconfigOutput;
 
+/** Like `getKubeconfigOutput`, but the owner's server stays the same when the order of the controllers changes. Not public. */
+export function pinnedKubeconfig(args: GetKubeconfigArgs, owner: string): pulumi.Output<string> {
+    return sdk.secret<string>(queried("getKubeconfig", args, (known) => kubeconfigOf(known, owner)));
+}
+
 /** Loaded with the first call: a program that makes none does not wait for it. */
 const load = () => require("../provider/inspect") as typeof import("../provider/inspect");
 
@@ -111,14 +116,17 @@ async function clusterOf(args: object): Promise<ClusterReport | undefined> {
     return shownPlainly(async () => lookAtCluster(clusterInputs(args as Bag), askerNamed(name)));
 }
 
-async function kubeconfigOf(args: object): Promise<string> {
+async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {
     const name = "getKubeconfig";
     if (isMocked()) return ((await mocked(name, args)) as { readonly kubeconfig: string }).kubeconfig;
     const inspect = load();
     const warn = (line: string): void => void sdk.log.warn(line);
     const asker = { ...askerNamed(name), warn, onlyLook: sdk.runtime.isDryRun() };
-    const find = async (): Promise<string | undefined> =>
-        inspect.kubeconfigOf(inspect.kubeconfigInputs(args as Bag), asker);
+    const find = async (): Promise<string | undefined> => {
+        const given = inspect.kubeconfigInputs(args as Bag);
+        const inputs = pinnedFor === undefined ? given : await inspect.withPinnedServer(given, pinnedFor, asker);
+        return inspect.kubeconfigOf(inputs, asker);
+    };
     return (await shownPlainly(find)) ?? UNKNOWN;
 }
 

@@ -29,6 +29,8 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly joinsFirst?: boolean;
     readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
+    /** See `CascadeLimit`. */
+    readonly cascadeLimit?: pulumi.Inputs;
     readonly dependents?: Dependents;
 }
 
@@ -84,7 +86,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
         intent: {
             hosts,
             settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
-            ...defined({ joinsFirst, minControllers }),
+            ...defined({ joinsFirst, minControllers, cascadeLimit: declaration.cascadeLimit }),
         },
     });
 }

@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { realpathSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, sep } from "node:path";
 
 const OWN_MODULES = join(realpathSync(join(__dirname, "..", "..")), "node_modules") + sep;
@@ -10,6 +11,11 @@ const OWN_MODULES = join(realpathSync(join(__dirname, "..", "..")), "node_module
  * and the SDK's connection to the engine takes no messages of another copy.
  */
 export const sdk = (isShared() ? require("@pulumi/pulumi") : require(ofProgram())) as typeof pulumi;
+
+/** Loads a module of the same copy of the SDK. */
+export function sdkModule(path: string): unknown {
+    return createRequire(require.resolve(isShared() ? "@pulumi/pulumi" : ofProgram()))(`./${path}`);
+}
 
 function isShared(): boolean {
     const own = resolved();

@@ -1,5 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { sdk } from "./program-sdk";
+import { sdk, sdkModule } from "./program-sdk";
 
 /** Members of every output that the SDK's types do not show. */
 interface OutputInternals<T> {
@@ -46,6 +46,52 @@ const remoteTypes = new WeakMap<pulumi.Resource, readonly string[]>();
 export async function learnRemoteParent(parent: pulumi.Resource): Promise<void> {
     const [, , types = ""] = ((await internalsOf(parent.urn).promise()) ?? "").split("::");
     remoteTypes.set(parent, types === sdk.runtime.rootPulumiStackTypeName ? [] : types.split("$"));
+}
+
+/** A stand-in for a resource of another process. */
+export function remoteResource(urn: string): pulumi.Resource {
+    const { DependencyResource } = requireMembers<{ DependencyResource: new (urn: string) => pulumi.Resource }>(sdk, [
+        "DependencyResource",
+    ]);
+    return new DependencyResource(urn);
+}
+
+/** The engine's request for a remote component. The SDK passes on only some of its options. */
+export interface ConstructRequest {
+    getName(): string;
+    getParent(): string;
+    getDependenciesList(): string[];
+    getDeletedwith(): string;
+    getDeletebeforereplace(): boolean;
+    getReplaceonchangesList(): string[];
+    getReplaceWithList(): string[];
+    getAdditionalsecretoutputsList(): string[];
+    getReplacementTrigger(): { toJavaScript(): unknown } | undefined;
+    getCustomtimeouts(): { toObject(): object } | undefined;
+}
+
+/** Call before serving. Returns a function that finds the request for a component. */
+export function watchConstructRequests(): (
+    name: string,
+    parent: pulumi.Resource | undefined,
+) => Promise<ConstructRequest> {
+    const messages = sdkModule("proto/provider_pb") as { ConstructRequest: object };
+    const decoder = requireMembers<{ deserializeBinary: (bytes: Uint8Array) => ConstructRequest }>(
+        messages.ConstructRequest,
+        ["deserializeBinary"],
+    );
+    const { deserializeBinary } = decoder;
+    const requests: ConstructRequest[] = [];
+    decoder.deserializeBinary = (bytes) => {
+        const request = deserializeBinary(bytes);
+        requests.unshift(request);
+        return request;
+    };
+    return async (name, parent) => {
+        const urn = parent === undefined ? "" : await internalsOf(parent.urn).promise();
+        const request = requests.find((one) => one.getName() === name && one.getParent() === urn);
+        return requireMembers<ConstructRequest>(request ?? {}, ["getDependenciesList"]);
+    };
 }
 
 /** The URN has the types too, but as an output: with its parent's, a resource would wait for all of that parent's children. */

@@ -10,6 +10,7 @@ import { checkAlias } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type Report, type Shape, silent } from "./shape";
 import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
+import { STORED_LIMIT } from "../model/cascade";
 import { lifecycleIn } from "../model/intent";
 import { STORED_MANIFEST } from "../model/manifest";
 import { incompleteVersion } from "../model/k0s-version";
@@ -25,12 +26,25 @@ export interface CheckResult {
  * answer (Pulumi sends old inputs again under `ignoreChanges`). No failure holds a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
-    const { __provider: _, intent, [STORED_MANIFEST]: _manifest, lifecycle: declared, ...given } = news;
+    const {
+        __provider: _,
+        intent,
+        [STORED_MANIFEST]: _manifest,
+        [STORED_LIMIT]: _limit,
+        lifecycle: declared,
+        ...given
+    } = news;
     const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
-    const { manifest } = bagOf(intent);
+    const { manifest, cascadeLimit } = bagOf(intent);
     const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, combinations);
     const cluster = withoutRepeatedLogins(inputs["cluster"]);
-    return { inputs: { ...inputs, ...defined({ cluster, lifecycle, [STORED_MANIFEST]: manifest }) }, failures };
+    return {
+        inputs: {
+            ...inputs,
+            ...defined({ cluster, lifecycle, [STORED_MANIFEST]: manifest, [STORED_LIMIT]: cascadeLimit }),
+        },
+        failures,
+    };
 }
 
 /** The same for values of any shape with `connection` and `cluster` as nodes have them. `further`: what depends on several values. */

@@ -1,3 +1,4 @@
+import type { Cascade } from "./cascade";
 import type { Role } from "./inputs";
 import type { DepartingNode } from "./intent";
 import type { DeclaredNode, Failure } from "./manifest";
@@ -13,6 +14,7 @@ export interface DeleteInRun {
     readonly successor: DeclaredNode | undefined;
     /** The delete precedes the create of the node's own successor. */
     readonly isDeletedFirst: boolean;
+    readonly cascade?: Cascade | undefined;
     /** The declared component that the node belonged to. */
     readonly component: string | undefined;
 }

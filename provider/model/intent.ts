@@ -2,6 +2,7 @@ import { shellWord } from "../basics/shell";
 import { shareAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
 import type { Ticket } from "./bootstrap";
+import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
 import type { KnownNode } from "./outputs";
 
@@ -52,6 +53,7 @@ export interface ComponentIntent {
     readonly minControllers?: number;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
+    readonly cascadeLimit?: CascadeLimit;
     readonly ticket?: Ticket;
     /** Sent only with the first node of a control plane, as a secret, and not in a preview. */
     readonly dependents?: readonly DeclaredDependent[];

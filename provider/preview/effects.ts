@@ -160,6 +160,11 @@ export function effectOfReplacement(old: NodeOutputs, news: Bag, order: Replacem
     return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${dip}`;
 }
 
+/** The engine does not reveal whether it replaces the node's machine or destroys it. */
+export function effectOfCascade({ host, role, drain }: NodeOutputs, instead: string | undefined): string {
+    return `${host} is ${instead ?? removalOf(role, drain)}; it has a successor only if that resource is being replaced`;
+}
+
 /** `role`: undefined for a controller that may or may not have a Node. */
 export function removalOf(role: Role | undefined, drain?: unknown): string {
     const steps = [...(isDrained(role, drain) ? ["drained"] : []), role === "worker" ? "removed" : "removed from etcd"];

@@ -1,9 +1,14 @@
 /** Refusals that inputs and state prove, so that the preview fails instead of the update. */
 import { RefusedError } from "../basics/errors";
 import { counted } from "../basics/text";
+import { refuseShortfall } from "../decide/plans/cascade";
+import { refusedBy } from "../decide/plans/refusal";
 import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
+import { STORED_LIMIT } from "../model/cascade";
+import { kindOf } from "../model/inputs";
 import type { DeclaredNode } from "../model/manifest";
+import { unavailableLimit } from "../model/pool";
 import { END_DELIBERATELY, otherClusterError } from "../model/refusals";
 import type { NodeOutputs } from "../state/outputs";
 import { tolerance } from "./effects";
@@ -51,6 +56,27 @@ function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedEr
         `changing ${replaces.join(", ")} removes the controller before its successor joins: ${tooFew(voters - 1, minControllers)}`,
         `${wayOut(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
     );
+}
+
+/** `away`: the healthy nodes, among the `size` of a pool or a cluster's controllers, that have left ahead of their machines at the same time. */
+export function refuseLeavingTogether(
+    old: NodeOutputs,
+    news: Bag,
+    size: number,
+    away: number,
+): RefusedError | undefined {
+    const { maxUnavailable = size } = bagOf(news["pool"]);
+    if (away < 2 || holdsUnknown(maxUnavailable)) return undefined;
+    const { minimum = size - unavailableLimit(maxUnavailable as number | string, size) } = bagOf(news[STORED_LIMIT]);
+    if (typeof minimum !== "number") return undefined;
+    const left = Math.max(size - away, 0);
+    const refusal = refuseShortfall(
+        kindOf(old.role),
+        left,
+        minimum,
+        "If these nodes are down, run `pulumi refresh` first.",
+    );
+    return refusal && refusedBy(refusal, old.host);
 }
 
 /** For a delete-first replacement that passes only if the controller is unhealthy. */

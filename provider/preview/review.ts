@@ -14,6 +14,7 @@ import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../s
 import { isLater } from "../state/migrations";
 import { type NodeOutputs, rowOf } from "../state/outputs";
 import {
+    effectOfCascade,
     effectOfReplacement,
     effectOfUpdate,
     expectedDisruption,
@@ -23,7 +24,7 @@ import {
     RETAINED,
 } from "./effects";
 import type { PlannedChange } from "./planned-change";
-import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseMove } from "./refusals";
+import { type DeleteFirst, limitNote, refuseDeleteFirst, refuseLeavingTogether, refuseMove } from "./refusals";
 import { listedIn, ListReview } from "./review-lists";
 
 const PREVIEW_VARIABLE = "PULUMI_MKE_PREVIEW";
@@ -42,7 +43,7 @@ class Review {
     private readonly lists: ListReview;
     private readonly reviewed = new Set<string>();
     /** By resource: nodes that the engine deletes ahead of their machines, before it checks their new inputs. */
-    private readonly cascaded = new Map<unknown, { readonly old: NodeOutputs; readonly result: DiffResult }>();
+    private readonly cascaded = new Map<string, { readonly old: NodeOutputs; readonly result: DiffResult }>();
     /** By cluster: the owners of the controllers that are replaced delete-first. */
     private readonly deletedFirst = new Map<string | undefined, Set<string>>();
 
@@ -61,10 +62,24 @@ class Review {
         // In an update, that node has been deleted by now.
         if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
             const { old, result } = cascade;
+            this.requireRoom(old, inputs);
             await this.replaced(kind, old, inputs, result, CASCADE);
         } else if (cascade === undefined && !("owner" in olds)) {
             await this.planned({ action: "create", kind, inputs }, inputs);
         }
+    }
+
+    /** A node of a cascade is away until the program declares it. Machines that take turns wait for that, also in a preview. */
+    private requireRoom(old: NodeOutputs, inputs: Bag): void {
+        const component = old.lifecycle?.component;
+        const group = this.run.program.groups().find(({ prefix }) => prefix === component);
+        const size = old.role === "worker" ? group?.hosts.length : this.votersAround(old, inputs);
+        if (group === undefined || size === undefined) return;
+        const away = [...this.cascaded]
+            .filter(([key, one]) => one.old === old || !this.reviewed.has(key))
+            .filter(([, { old: one }]) => one.lifecycle?.component === component && one.status === "ready");
+        const refusal = refuseLeavingTogether(old, inputs, size, away.length);
+        if (refusal !== undefined) throw refusal;
     }
 
     /** Adds the effect to the line that `diff` logs. A refresh changes nothing, so it only reports. */
@@ -75,7 +90,9 @@ class Review {
         const old = olds as unknown as NodeOutputs;
         return (line, result) => {
             if (result.replaces.length > 0) {
-                const order = isCascade ? CASCADE : this.orderOf(news, result);
+                if (isCascade)
+                    return `leaves ahead of a resource that it depends on. Effect: ${effectOfCascade(old, this.insteadOfErasing(old, news, CASCADE))}`;
+                const order = this.orderOf(news, result);
                 return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), instead: this.insteadOfErasing(old, news, order) })}`;
             }
             // The engine only asks whether the node must go ahead of a dependency. The node's own diff follows.

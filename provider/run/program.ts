@@ -8,6 +8,7 @@ import { type DeclaredGroup, type DeclaredNode, ownersOf, parseLinks, parseManif
 import { nodeKey } from "../model/owner";
 import { Roster } from "../model/roster";
 import type { NodeOutputs } from "../state/outputs";
+import { Cascades } from "./cascades";
 import { formerComponent } from "./former-component";
 import { Replacements } from "./replacements";
 
@@ -69,13 +70,12 @@ interface Checked {
  */
 export class Program {
     readonly replacements = new Replacements();
+    readonly cascades = new Cascades();
     private readonly entries = new Map<string, Entry>();
     private readonly byFormerOwner = new Map<string, Entry>();
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
     private readonly components = new Map<string, Component & { readonly encoded: string; clusterId?: unknown }>();
     private readonly manifests = new Set<unknown>();
-    /** Tokens of nodes that the engine replaces because something that they depend on is deleted first. */
-    private readonly cascaded = new Set<unknown>();
     private index: Roster | undefined;
 
     /** `given`: as the program wrote them. `inputs`: checked, with defaults. */
@@ -142,7 +142,7 @@ export class Program {
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
         // A refresh also calls `diff` without `check`, but never with unknown values.
         if (entry?.checked === undefined) {
-            if (isReplaced && holdsUnknown(news)) this.cascaded.add(token);
+            if (isReplaced && holdsUnknown(news)) this.cascades.add(olds, news);
             return;
         }
         const { host } = news;
@@ -261,7 +261,7 @@ export class Program {
 
     /** The engine deletes a replaced node either before it starts the successor's create, or at the end of this or a later run. */
     deletedFirst(node: Named & Pick<NodeOutputs, "token">): DeletedFirst | undefined {
-        if (this.cascaded.has(node.token)) return { successor: undefined };
+        if (this.cascades.has(node)) return { successor: undefined };
         const entry = this.declared(node);
         if (entry === undefined || entry.hasBegunCreate === true) return undefined;
         if (entry.checked === undefined && entry.isReplacedWith !== true) return undefined;

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { normalAddress } from "../model/addresses";
+import { STORED_LIMIT } from "../model/cascade";
 import { sameFlags } from "../model/flags";
 import { kindOf } from "../model/inputs";
 import { STORED_MANIFEST } from "../model/manifest";
@@ -96,7 +97,7 @@ function bagsOf(stored: Bag, given: Bag): Bags {
 
 function changesBetween({ olds, before, news }: Bags): string[] {
     const names = new Set([...Object.keys(before), ...Object.keys(news)]);
-    for (const internal of ["__provider", "intent", "lifecycle", STORED_MANIFEST]) names.delete(internal);
+    for (const internal of ["__provider", "intent", "lifecycle", STORED_MANIFEST, STORED_LIMIT]) names.delete(internal);
     const changed = [...names].filter((name) => !isSame(name, before[name], news[name]));
     return hasStaleRecord(olds, news) ? [...changed, "lifecycle"] : changed;
 }

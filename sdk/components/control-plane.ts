@@ -144,6 +144,10 @@ export class MkeControlPlane extends sdk.ComponentResource {
             isWholeCluster,
             links,
             resetsOnDestroy: onDestroy === "reset",
+            ...(machine === undefined &&
+                (inPlace || onDestroy === "reset") && {
+                    cascadeLimit: { minimum: minControllers ?? places.length - 1 },
+                }),
             joinsFirst: !inPlace && !places.some(mayLeaveFirst),
         });
         for (const place of places) {

@@ -123,17 +123,32 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
 export function validateCluster(name: string, args: unknown): void {
     const problems: string[] = [];
     const pools: Shape = (value, at, report) => {
-        for (const [key, pool] of Object.entries(bagOf(value))) plain(anObject)(pool, `${at}[${quote(key)}]`, report);
+        for (const [key, pool] of Object.entries(bagOf(value)))
+            plain(withHostOptions)(pool, `${at}[${quote(key)}]`, report);
         return anObject(value, at, report);
     };
     const fields: Fields = {
         ...Object.fromEntries(["connection", "k0s", "upgrade"].map((shared) => [shared, { shape: passes }])),
-        controlPlane: { shape: plain(anObject), required: "is required" },
+        controlPlane: { shape: plain(withHostOptions), required: "is required" },
         pools: { shape: plain(pools) },
         exportKubeconfig: { shape: plain(bool) },
     };
     object(fields)(args, "", (property, reason) => problems.push(`\`${property}\` ${reason}`));
     requireNone(problems, name);
+}
+
+/** The options of a host that other languages express differently. */
+function withHostOptions(group: unknown, at: string, report: Report): unknown {
+    const known = (value: unknown): Bag => (isPending(value) ? {} : bagOf(value));
+    for (const [key, host] of Object.entries(known(bagOf(group)["hosts"]))) {
+        const { dependsOn = [], ignoreChanges = [] } = known(known(host)["opts"]);
+        const opts = `${at}.hosts[${quote(key)}].opts`;
+        if (![dependsOn].flat().every(isPending))
+            report(`${opts}.dependsOn`, "must list outputs of resources, such as `attachment.id`");
+        if (!Array.isArray(ignoreChanges) || ignoreChanges.some((path) => typeof path !== "string"))
+            report(`${opts}.ignoreChanges`, "must be a plain list of input names");
+    }
+    return anObject(group, at, report);
 }
 
 function requireNone(problems: readonly string[], name: string): void {

@@ -69,7 +69,16 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             });
         const places = inPlace ? listed : listed.map(onMachine);
         Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
-        declareIntent(this, { kind: "worker", name, places, opts, settings: shared, links: linksOf(args.cluster) });
+        const cascadeLimit = { minimum: places.length - chains, keys: places.map(({ key }) => key) };
+        declareIntent(this, {
+            kind: "worker",
+            name,
+            places,
+            opts,
+            settings: shared,
+            links: linksOf(args.cluster),
+            ...(inPlace && machine === undefined && { cascadeLimit }),
+        });
         for (const place of places) {
             const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(place) : place;
             const options = sdk.mergeOptions(own, {

@@ -6,20 +6,12 @@ import { inheritedAliases } from "../components/aliases";
 import { CONTROL_PLANE_TYPE, MkeControlPlane, type MkeControlPlaneArgs } from "../components/control-plane";
 import { validateCluster } from "../components/validate";
 import { MkeWorkerPool, type MkeWorkerPoolArgs, POOL_TYPE } from "../components/worker-pool";
+import { getClusterOutput, pinnedKubeconfig } from "../functions";
+import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
+import { HostOptions, type WithOptions } from "./hosts";
 
 export const CLUSTER_TYPE = "mke:index:Cluster";
-
-/** Resource options of one node. */
-interface NodeOptionsArgs {
-    /** Former URNs of the node, after its key or its pool was renamed. Default: none. */
-    aliases?: string[];
-}
-
-interface WithOptions {
-    /** Resource options of this node. Default: none. */
-    opts?: NodeOptionsArgs;
-}
 
 /** A controller. Each input replaces the control plane's input of the same name. */
 interface ControllerArgs extends Omit<MkeControllerNodeArgs, "cluster" | "onLastController">, WithOptions {}
@@ -50,6 +42,8 @@ export interface ClusterComponentArgs extends Pick<NodeArgs, "connection" | "k0s
 }
 
 export interface ClusterOutputs extends Pick<MkeControlPlane, "members" | "drift"> {
+    /** ID of the cluster. Pass it to a Kubernetes provider as `clusterIdentifier`, so that a changed kubeconfig replaces nothing. */
+    readonly clusterId: pulumi.Output<string>;
     /** Admin kubeconfig, as a secret. Requires `exportKubeconfig`. */
     readonly kubeconfig?: pulumi.Output<string>;
 }
@@ -57,6 +51,7 @@ export interface ClusterOutputs extends Pick<MkeControlPlane, "members" | "drift
 /** One component declares all nodes at once, so that the guards of a run see every one of them. */
 export class Cluster extends sdk.ComponentResource {
     readonly outputs: ClusterOutputs;
+    readonly nodes: pulumi.Resource[];
 
     constructor(name: string, args: ClusterComponentArgs, opts: pulumi.ComponentResourceOptions) {
         validateCluster(name, args);
@@ -69,23 +64,47 @@ export class Cluster extends sdk.ComponentResource {
             ...defined({ deletedWith: opts.deletedWith }),
             ...(opts.retainOnDelete === true && { retainOnDelete: true }),
         });
+        const options = new HostOptions(opts.ignoreChanges);
         const plane = new MkeControlPlane(
             `${name}-controller`,
-            { ...shared, ...controlPlane },
+            { ...shared, ...controlPlane, hosts: options.translate(controlPlane.hosts, ["controlPlane"]) },
             optionsOf(CONTROL_PLANE_TYPE, "controller"),
         );
         const workers = Object.entries(pools).map(
             ([key, pool]) =>
                 new MkeWorkerPool(
                     `${name}-${key}`,
-                    { ...shared, ...pool, cluster: plane.cluster },
+                    {
+                        ...shared,
+                        ...pool,
+                        hosts: options.translate(pool.hosts, ["pools", key]),
+                        cluster: plane.cluster,
+                    },
                     optionsOf(POOL_TYPE, key),
                 ),
         );
+        for (const path of options.unmatched) {
+            const advice = 'name an input of the nodes in camel case, such as "pools.*.triggers"';
+            void sdk.log.warn(`${name}: ${JSON.stringify(path)} in the option ignoreChanges has no effect; ${advice}`);
+        }
+        this.nodes = [plane, ...workers].flatMap(({ nodes }) => Object.values<pulumi.Resource>(nodes));
         this.outputs = {
+            clusterId: clusterIdOf(plane),
             members: plane.members,
             drift: sdk.all([plane, ...workers].map(({ drift }) => drift)).apply((found) => found.flat()),
-            ...(exportKubeconfig && { kubeconfig: plane.kubeconfig }),
+            ...(exportKubeconfig && { kubeconfig: kubeconfigOf(plane, controlPlane, ownerIn(name, opts.parent)) }),
         };
     }
+}
+
+/** Contacts the cluster only if the control plane has no hosts. */
+function clusterIdOf({ nodes, cluster }: MkeControlPlane): pulumi.Output<string> {
+    return Object.values(nodes)[0]?.clusterId ?? getClusterOutput({ cluster }).id;
+}
+
+/** Maps arrive sorted by key, so a new host can become the first one. `cluster.controllers` is a list, and keeps its order. */
+function kubeconfigOf(plane: MkeControlPlane, args: ControlPlaneArgs, owner: string): pulumi.Output<string> {
+    if (args.cluster?.controllers !== undefined) return plane.kubeconfig;
+    const { kubeconfigFailover: failover, kubeconfigTlsServerName: tlsServerName } = args;
+    return pinnedKubeconfig({ cluster: plane.cluster, ...defined({ failover, tlsServerName }) }, owner);
 }

@@ -3,11 +3,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
+import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
-import { learnRemoteParent } from "../sdk-internals";
+import { learnRemoteParent, watchConstructRequests } from "../sdk-internals";
 import { Cluster, CLUSTER_TYPE, type ClusterComponentArgs } from "./cluster";
+import { optionsOfCluster } from "./options";
 
 const schema = readFileSync(join(__dirname, "schema.json"), "utf8");
+const requestFor = watchConstructRequests();
 
 const provider: pulumi.provider.Provider = {
     version: (JSON.parse(schema) as { version: string }).version,
@@ -15,8 +18,16 @@ const provider: pulumi.provider.Provider = {
     async construct(name, type, inputs, options) {
         if (type !== CLUSTER_TYPE) throw new Error(`unknown resource type ${type}`);
         if (options.parent !== undefined) await learnRemoteParent(options.parent);
-        const { urn, outputs } = new Cluster(name, inputs as ClusterComponentArgs, options);
-        return { urn, state: outputs };
+        const opts = await optionsOfCluster(await requestFor(name, options.parent), inputs, options);
+        try {
+            const { urn, outputs } = new Cluster(name, inputs as ClusterComponentArgs, opts);
+            return { urn, state: outputs };
+        } catch (error) {
+            // The message names the properties. Given their paths, the engine would print their values, which may be unmarked credentials.
+            throw error instanceof ProgramError
+                ? new sdk.InputPropertiesError({ message: error.message, errors: [] })
+                : error;
+        }
     },
 };
 

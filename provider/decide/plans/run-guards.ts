@@ -15,6 +15,7 @@ import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode, Failure } from "../../model/manifest";
 import { partsOf, urnOf } from "../../model/owner";
 import { END_DELIBERATELY } from "../../model/refusals";
+import { refuseCascade } from "./cascade";
 import { type Refusal, refuse } from "./refusal";
 import { unfinishedWork } from "../../model/turn";
 import { namedSuccessors, nodeOf } from "../workloads/successors";
@@ -34,7 +35,8 @@ export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: Remo
         refuseUnregistered(run) ??
         (isAffected ? refuseListedHost(run) : undefined) ??
         (serves ? refuseErasing(run, cluster) : undefined) ??
-        (isLast ? refuseEndOfCluster(run) : undefined)
+        (isLast ? refuseEndOfCluster(run) : undefined) ??
+        (serves ? refuseCascade(run.node, run.cascade, cluster) : undefined)
     );
 }
 

@@ -29,6 +29,7 @@ export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<vo
 
 /** Runs a removal. If it precedes the node's own successor, it waits for its turn and requires that the successor can join. */
 export async function beforeSuccessor(run: Run, old: NodeOutputs, removal: () => Promise<void>): Promise<void> {
+    if (run.program.deletedFirst(old) === undefined) run.program.cascades.noteOrdinaryDelete();
     const turn = await checkedTurn(run, old);
     return turn === undefined ? removal() : run.turns.remove(turn, removal);
 }

@@ -14,6 +14,7 @@ export function deleteInRun({ program, failures }: Run, node: NodeOutputs): Dele
         failures: failures.all,
         successor: program.resourceOf(node),
         isDeletedFirst: program.deletedFirst(node) !== undefined,
+        cascade: program.cascades.of(node),
         component: (program.droppedBy(node) ?? group)?.prefix,
     };
 }

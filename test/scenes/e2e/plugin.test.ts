@@ -1,46 +1,17 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { NODE_FIELDS } from "../../../provider/inputs/schema";
 import { urnOf } from "../../../provider/model/owner";
-import { root } from "../../world/support/root";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
-import { BALANCED, installed, sharedInputs } from "./edits";
+import { BALANCED, installed, outputOf, refusalOf, sharedInputs } from "./edits";
 import { Cloud, Machine } from "./machines";
+import { installPlugin, RemoteCluster, schema } from "./remote-cluster";
 import { describeEngine, type Scene, writesIn } from "./scene";
-
-const PLUGIN = join(root, "dist/sdk/plugin");
-const schema = JSON.parse(readFileSync(join(PLUGIN, "schema.json"), "utf8")) as {
-    version: string;
-    types: Record<string, { properties: Record<string, { description: string }> }>;
-};
-
-/** What a generated SDK declares. */
-class Cluster extends pulumi.ComponentResource {
-    declare readonly kubeconfig: pulumi.Output<string | undefined>;
-
-    constructor(args: object, opts: pulumi.ComponentResourceOptions = {}, name = "prod") {
-        super(
-            "mke:index:Cluster",
-            name,
-            { ...args, kubeconfig: undefined },
-            { ...opts, version: schema.version },
-            true,
-        );
-    }
-}
 
 async function withPlugin(starting: Promise<Scene>): Promise<Scene> {
     const scene = await starting;
-    const folder = join(
-        (await scene.engine.shell("echo $PULUMI_HOME")).stdout.trim(),
-        "plugins",
-        `resource-mke-v${schema.version}`,
-    );
-    mkdirSync(folder, { recursive: true });
-    symlinkSync(join(PLUGIN, "main.js"), join(folder, "pulumi-resource-mke"));
+    await installPlugin(scene.engine);
     return scene;
 }
 
@@ -71,8 +42,10 @@ describeEngine("the component for other languages", (start) => {
         const program = (workers: string[], exportKubeconfig: boolean) => async () => {
             const parent = new pulumi.ComponentResource("acme:index:Site", "site");
             return {
-                kubeconfig: new Cluster({ ...argsOf(scene, workers), exportKubeconfig }, { parent, protect: true })
-                    .kubeconfig,
+                kubeconfig: new RemoteCluster(
+                    { ...argsOf(scene, workers), exportKubeconfig },
+                    { parent, protect: true },
+                ).kubeconfig,
             };
         };
         await engine.up(program(["w1"], false));
@@ -90,9 +63,9 @@ describeEngine("the component for other languages", (start) => {
     it("keeps its nodes if an alias is added after a refused rename of a pool or of the cluster @long", async () => {
         const scene = await withPlugin(start(["w1"], BALANCED));
         const { engine, sim } = scene;
-        const up = (...args: ConstructorParameters<typeof Cluster>) =>
+        const up = (...args: ConstructorParameters<typeof RemoteCluster>) =>
             engine.up(async () => {
-                new Cluster(...args);
+                new RemoteCluster(...args);
             });
         const renamed = (aliases: string[]): object => ({
             ...argsOf(scene, []),
@@ -114,12 +87,35 @@ describeEngine("the component for other languages", (start) => {
         assert.doesNotMatch(writesIn(sim, since).join(), /reset|service/);
     });
 
+    it("honours each resource option or warns about it, and reports an invalid input without its value @long", async () => {
+        const scene = await withPlugin(start([], BALANCED));
+        const { engine, sim } = scene;
+        const up = (inputs: object) =>
+            engine.up(async () => {
+                const site = new pulumi.ComponentResource("acme:index:Site", "site");
+                const hosts = { a: { host: sim.find("c1").address, ...inputs } };
+                const ignored = { replaceWith: [site], replaceOnChanges: ["k0s"], customTimeouts: { create: "1m" } };
+                new RemoteCluster(
+                    { controlPlane: { ...sharedInputs(scene), allowSkippedRemoval: true, hosts } },
+                    { ...ignored, deletedWith: site, ignoreChanges: ["pools", "controlPlane.triggers"] },
+                );
+            });
+        const output = await outputOf(scene, () => up({ triggers: [1] }));
+        const named = new Set(output.match(/(?<=the option )\w+(?= has no effect)/g));
+        assert.deepEqual([...named].sort(), ["customTimeouts", "ignoreChanges", "replaceOnChanges", "replaceWith"]);
+        assert.deepEqual(Object.keys((await up({ triggers: [2] })).changes), ["same"]);
+
+        const refusal = await refusalOf(scene, () => up({ opts: { dependsOn: ["hunter2"] } }));
+        assert.match(refusal, /has a problem: .*controlPlane.hosts\["a"\].opts.dependsOn` must list outputs/);
+        assert.doesNotMatch(refusal, /hunter2/);
+    });
+
     it("stops removing workers at Ctrl-C @long", async () => {
         const scene = await withPlugin(start(WORKERS));
         for (const name of WORKERS) scene.sim.addSettled(name, "worker");
         const up = (workers: string[]) =>
             scene.engine.up(async () => {
-                new Cluster(argsOf(scene, workers));
+                new RemoteCluster(argsOf(scene, workers));
             });
         await up(WORKERS);
         await assertStopsAtCtrlC(scene, () => up([]).then(() => "", String));
@@ -130,7 +126,7 @@ describeEngine("the component for other languages", (start) => {
         const cloud = await Cloud.start(scene.sim, "c1");
         const program = (image: string, worker: string) => async () => {
             const machine = new Machine("machine", { cloud: cloud.url, image });
-            new Cluster(argsOf(scene, [worker], machine.address), { dependsOn: [machine] });
+            new RemoteCluster(argsOf(scene, [worker], machine.address), { dependsOn: [machine] });
         };
         try {
             await scene.engine.up(program("old", "w1"));

@@ -1,0 +1,58 @@
+/** The resource options of a cluster, as the program in the other language has set them. */
+import type * as pulumi from "@pulumi/pulumi";
+import { sdk } from "../program-sdk";
+import { type ConstructRequest, internalsOf, remoteResource } from "../sdk-internals";
+
+/** Options that do not reach the nodes, and what to do instead. */
+const WITHOUT_EFFECT: readonly [option: string, isSet: (request: ConstructRequest) => boolean, advice: string][] = [
+    ["replaceOnChanges", (request) => request.getReplaceonchangesList().length > 0, "use `triggers`"],
+    ["replaceWith", (request) => request.getReplaceWithList().length > 0, "use `triggers`"],
+    [
+        "replacementTrigger",
+        (request) => (request.getReplacementTrigger()?.toJavaScript() ?? null) !== null,
+        "use `triggers`",
+    ],
+    [
+        "deleteBeforeReplace",
+        (request) => request.getDeletebeforereplace(),
+        "a node that keeps its address leaves first anyway",
+    ],
+    [
+        "customTimeouts",
+        (request) => Object.values(request.getCustomtimeouts()?.toObject() ?? {}).some(Boolean),
+        "use `timeouts`",
+    ],
+    [
+        "additionalSecretOutputs",
+        (request) => request.getAdditionalsecretoutputsList().length > 0,
+        "make the output a secret in the program",
+    ],
+];
+
+export async function optionsOfCluster(
+    request: ConstructRequest,
+    inputs: pulumi.Inputs,
+    options: pulumi.ComponentResourceOptions,
+): Promise<pulumi.ComponentResourceOptions> {
+    for (const [option, isSet, advice] of WITHOUT_EFFECT)
+        if (isSet(request))
+            await sdk.log.warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
+    const ofInputs = new Set(
+        await Promise.all((await resourcesBehind(inputs)).map(({ urn }) => internalsOf(urn).promise())),
+    );
+    return {
+        ...options,
+        // The request includes the dependencies of all inputs. On the cluster, they would make every node a dependent of every machine.
+        dependsOn: request
+            .getDependenciesList()
+            .filter((urn) => !ofInputs.has(urn))
+            .map(remoteResource),
+        // The SDK parses this URN as a provider reference, which cuts its name off.
+        ...(request.getDeletedwith() !== "" && { deletedWith: remoteResource(request.getDeletedwith()) }),
+    };
+}
+
+/** The resources whose outputs the value contains. */
+export async function resourcesBehind(value: unknown): Promise<pulumi.Resource[]> {
+    return [...(await internalsOf(sdk.output(value)).allResources())];
+}
