@@ -1,4 +1,4 @@
-import { treeOf } from "../adapters/tree";
+import { unsupportedStorage } from "../adapters/k0s/storage";
 import { RefusedError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 
@@ -23,8 +23,5 @@ export function requireOwnEtcd(address: string, status: HostFacts["status"], nod
 function otherStorage(status: HostFacts["status"], nodeConfig: unknown): string | undefined {
     if (status.state === "answers" && status.singleNode)
         return "it runs with `--single`, a cluster that nothing can join";
-    const { type = "etcd", etcd } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["storage"]);
-    if (type !== "etcd") return `its cluster stores its data in ${typeof type === "string" ? type : "something else"}`;
-    const external = treeOf(etcd)["externalCluster"];
-    return external === undefined || external === null ? undefined : "its cluster uses an external etcd";
+    return unsupportedStorage(nodeConfig);
 }

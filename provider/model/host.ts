@@ -33,6 +33,7 @@ export interface HostFacts {
     readonly bootId?: string;
     /** cloud-init has not finished, so the host name and the mounts may still change. */
     readonly runsCloudInit?: true;
+    readonly hasCloudInitFailed?: true;
     /** Fingerprint of the SSH key that it showed, `SHA256:…`. */
     readonly hostKey?: string;
     /** The kernel's host name, as it is (case kept). k0s lower-cases it for Node and EtcdMember names. */

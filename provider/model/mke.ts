@@ -70,3 +70,11 @@ export interface PlanObject {
     /** "" before autopilot looked at it. */
     readonly state: string;
 }
+
+/** A Plan of the system-upgrade-controller (`upgrade.cattle.io`). */
+export interface NodePlanObject {
+    /** `namespace/name`. */
+    readonly name: string;
+    /** The Nodes on which its jobs are running. */
+    readonly applying: readonly string[];
+}

@@ -49,6 +49,18 @@ const WITH_VARIABLES =
 describe("the program that convert prints", function () {
     this.timeout("2m");
 
+    it("warns about a k0s version or a storage that is not supported", () => {
+        const withK0s = (k0s: string): string =>
+            convert(`${k0sctl("role: controller, ssh: { address: c1 }")}  k0s: { ${k0s} }`);
+        assert.match(withK0s("version: 1.24.4+k0s.0"), /no node can join.*1\.32/);
+        assert.match(withK0s("config: { spec: { storage: { type: kine } } }"), /will refuse.*kine/);
+        for (const type of ["etcd", "$TYPE"])
+            assert.doesNotMatch(
+                withK0s(`version: 1.32.3+k0s.0, config: { spec: { storage: { type: ${type} } } }`),
+                /no node|will refuse/,
+            );
+    });
+
     it("carries k0sctl's drain options over, which hostsFromFile leaves out", () => {
         const text =
             k0sctl("role: controller+worker, ssh: { address: c1 }", "role: worker, ssh: { address: w1 }") +

@@ -1,6 +1,13 @@
 import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
-import type { MkeConfigObject, MkeReleaseObject, PatchOperation, PlanObject, WorkloadObject } from "../../model/mke";
+import type {
+    MkeConfigObject,
+    MkeReleaseObject,
+    NodePlanObject,
+    PatchOperation,
+    PlanObject,
+    WorkloadObject,
+} from "../../model/mke";
 import type { Requirement } from "../../model/selector";
 import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
@@ -216,6 +223,7 @@ export interface MkeKube {
     workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined>;
     /** Plans of k0s's autopilot. */
     plans(): Promise<readonly PlanObject[]>;
+    nodePlans(): Promise<readonly NodePlanObject[]>;
     /** Content (secret) of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`; undefined where there is none. */
     dockerConfig(secretName: string): Promise<string | undefined>;
 }

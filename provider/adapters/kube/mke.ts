@@ -5,6 +5,7 @@ import type {
     ConditionObject,
     MkeConfigObject,
     MkeReleaseObject,
+    NodePlanObject,
     PatchOperation,
     PlanObject,
     WorkloadObject,
@@ -23,6 +24,7 @@ const USUAL_NAME = "mke";
 /** Listed in the whole cluster: whether the kind is namespaced is not documented, and that serves both. */
 const RELEASES: CustomKind = { ...MKE, plural: "mkereleases" };
 const PLANS: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2", plural: "plans" };
+const NODE_PLANS: CustomKind = { group: "upgrade.cattle.io", version: "v1", plural: "plans" };
 const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 
 const CONFLICT = 409;
@@ -103,6 +105,14 @@ export class MkeClient implements MkeKube {
         return this.calls.listCustom(PLANS, (json) => {
             const plan = Fields.of(json);
             return { name: nameOf(plan), state: plan.inner("status").text("state") ?? "" };
+        });
+    }
+
+    async nodePlans(): Promise<readonly NodePlanObject[]> {
+        return this.calls.listCustom(NODE_PLANS, (json) => {
+            const plan = Fields.of(json);
+            const name = `${plan.inner("metadata").needed("namespace")}/${nameOf(plan)}`;
+            return { name, applying: plan.inner("status").texts("applying") };
         });
     }
 

@@ -1,4 +1,4 @@
-import type { MkeConfigObject, PlanObject } from "../../model/mke";
+import type { MkeConfigObject, NodePlanObject, PlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { kindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
@@ -14,6 +14,8 @@ export interface Versions {
     /** The node of the operation; it never counts. */
     readonly nodeName: string;
     readonly plans: readonly PlanObject[];
+    /** Read only on MKE. */
+    readonly nodePlans?: readonly NodePlanObject[];
     /** undefined where the cluster has none. */
     readonly mkeConfig: MkeConfigObject | undefined;
     /** The k0s that is about to be installed; undefined for a removal. */
@@ -52,6 +54,7 @@ export function versionConflicts(versions: Versions): string[] {
         ...(installs === undefined ? [] : installProblems(installs, cluster)),
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
         ...unfinishedPlans(plans).map(describePlan),
+        ...runningNodePlans(versions),
         ...(mkeConfig === undefined ? [] : upgradeProblems(mkeConfig, cluster.nodes, nodeName)),
     ];
 }
@@ -88,6 +91,19 @@ export function joinVersionProblems({ kind, version }: Install, clusters: string
     }
     const isNewer = own.major > theirs.major || (own.major === theirs.major && own.minor > theirs.minor);
     return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusters}`] : [];
+}
+
+/** A Plan outlives its rollout and also runs on every Node that joins, which must not stop the next join. */
+const NEW_NODE_MS = 10 * 60_000;
+
+function runningNodePlans({ nodePlans = [], cluster: { nodes, now }, nodeName }: Versions): string[] {
+    const settled = nodes.filter(
+        ({ name, ready, readySince }) => name !== nodeName && ready && now - readySince > NEW_NODE_MS,
+    );
+    return nodePlans.flatMap(({ name, applying }) => {
+        const node = settled.find((one) => applying.includes(one.name));
+        return node === undefined ? [] : [`${name} of plans.upgrade.cattle.io is upgrading Node ${node.name}`];
+    });
 }
 
 function describePlan({ name, state }: PlanObject): string {

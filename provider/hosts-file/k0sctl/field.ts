@@ -44,8 +44,13 @@ export class Field {
         return isBag(this.value);
     }
 
+    /** As plain YAML, for a subtree that is not converted. */
+    get parsed(): unknown {
+        return valueAt(this.source.document.value, this.path);
+    }
+
     get isUnquotedNumber(): boolean {
-        return typeof valueAt(this.source.document.value, this.path) === "number";
+        return typeof this.parsed === "number";
     }
 
     error(message: string): void {

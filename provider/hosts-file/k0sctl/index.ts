@@ -1,6 +1,8 @@
 /** k0sctl.yaml, and mkectl's mke4.yaml and hosts.yaml, which use k0sctl's host entries. */
+import { unsupportedStorage } from "../../adapters/k0s/storage";
 import type { Path } from "../../adapters/local/yaml-text";
 import { bagOf } from "../../model/bag";
+import { unsupportedVersion } from "../../model/k0s-version";
 import type { Overrides } from "../complete";
 import type { Reporter } from "../diagnostics";
 import type { Listed, LocalFiles } from "../listed";
@@ -61,12 +63,22 @@ export function listK0sctl(
         others[0]?.warn(
             `${others.map(({ name }) => name).join(", ")}: not converted; mkectl still applies these settings`,
         );
+    warnIfUnsupported(k0s, version);
 
     const options = { local, allowsFlat, usesOpenSsh: Boolean(local.openSsh), version: version && withPrefix(version) };
     const hosts = checkHostCount(entries.length, report)
         ? entries.flatMap((entry) => readHost(entry, options) ?? [])
         : [];
     return { cluster: {}, hosts: withOptions ? hosts.map(withOptions) : hosts, originsOf, resolvesBinaryPath: true };
+}
+
+function warnIfUnsupported(k0s: Field, version: string | undefined): void {
+    const tooOld = version && unsupportedVersion(withPrefix(version));
+    if (tooOld) k0s.child("version").warn(`no node can join or be replaced: ${tooOld}. Upgrade the cluster first`);
+    const config = k0s.child("config");
+    const storage = unsupportedStorage(config.parsed);
+    if (storage !== undefined && !config.hasVariables(storage))
+        config.warn(`\`pulumi up\` will refuse every node of this file: ${storage}, which is not supported`);
 }
 
 const FIELD_NAMES = new Map<string | number, string>(

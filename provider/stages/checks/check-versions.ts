@@ -28,14 +28,16 @@ export async function refuseWhileVersionsMove(operation: Operation): Promise<voi
 async function compareVersions(operation: Operation, installs: boolean): Promise<string> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;
     const install = installOf(inputs, clusterFacts);
-    const [plans, mkeConfig] = await Promise.all([
+    const [plans, mkeConfig, nodePlans] = await Promise.all([
         cluster.kube.mke.plans(),
         clusterFacts.mke ? cluster.kube.mke.config() : undefined,
+        clusterFacts.mke ? cluster.kube.mke.nodePlans() : [],
     ]);
     const versions = {
         cluster: clusterFacts,
         nodeName,
         plans,
+        nodePlans,
         mkeConfig,
         ...(installs && { installs: install }),
     };

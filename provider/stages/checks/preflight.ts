@@ -23,6 +23,10 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
     const { inputs, hostFacts, cluster } = operation;
     const { host, look = operation.look } =
         cluster.kube === undefined ? { host: hostFacts } : await lookAtClock(operation, cluster.kube, deadline);
+    if (host.hasCloudInitFailed === true)
+        operation.log.warn(
+            "cloud-init has reported errors, so the host may be only partly configured: run `cloud-init status --long` on it",
+        );
     const problems = preflightProblems(host, preflightFor(inputs, cluster.helperFacts.k0sVersion), inputs.role, look);
     if (problems.length > 0) {
         throw new RefusedError({

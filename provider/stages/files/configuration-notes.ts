@@ -78,7 +78,7 @@ export function tellConfiguration(operation: HostOperation): void {
 /** With `default_pull_policy: Never` k0s starts nothing that is not in the images' directory, and Ready is waited for in vain. */
 export async function tellImages({ cluster, target, inputs, log }: HostOperation): Promise<void> {
     const { images } = treeOf(treeOf(cluster.config)["spec"]);
-    if (treeOf(images)["default_pull_policy"] !== "Never") return;
+    if (inputs.role === "controller" || treeOf(images)["default_pull_policy"] !== "Never") return;
     const directory = `${inputs.dataDir}/images`;
     // This check runs before `files` are copied.
     if (Object.keys(inputs.files).some((path) => path.startsWith(`${directory}/`))) return;

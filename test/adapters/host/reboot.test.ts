@@ -12,17 +12,28 @@ describe("the script that asks whether a reboot is required", () => {
     afterEach(() => folder.remove());
 
     /** Runs it with only these tools, each of which exits with the given code. With 2, it does not know its subcommand. */
-    function answerWith(tools: Readonly<Record<string, number>>): string {
+    function answerWith(
+        tools: Readonly<Record<string, number>>,
+        output = "Reboot is required to fully utilize these updates.",
+    ): string {
         for (const [name, code] of Object.entries(tools))
             writeFileSync(
                 join(folder.path, name),
-                `#!/bin/sh\ncase $* in *--help) exit ${code === 2 ? 2 : 0} ;; esac\nexit ${code}\n`,
+                `#!/bin/sh\ncase $* in *--help) exit ${code === 2 ? 2 : 0} ;; esac\n${code === 1 ? `echo ${output}` : ""}\nexit ${code}\n`,
                 { mode: 0o755 },
             );
         const env = { PATH: folder.path, FLAG_FILE: join(folder.path, "flag") };
         const input = programBody("reboot-required");
         const { stdout, stderr } = spawnSync("/bin/sh", ["-eu"], { input, env, encoding: "utf8" });
         return stdout + stderr.trim();
+    }
+
+    for (const tool of ["dnf5", "needs-restarting"]) {
+        it(`fails if ${tool} exits with 1 because of an error`, () =>
+            assert.match(
+                answerWith({ [tool]: 1 }, "Failed to download metadata"),
+                /exited with code 1: Failed to download/,
+            ));
     }
 
     for (const [tools, expected] of [

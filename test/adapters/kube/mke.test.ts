@@ -7,7 +7,7 @@ import type { Kube } from "../../../provider/adapters/kube";
 import type { MkeConfigObject } from "../../../provider/model/mke";
 import type { ApiError } from "../../../provider/basics/errors";
 import { KUBE_SERVER_PARTS, KubeServer } from "../../world/support/kube-server";
-import { MKE_CONFIG_PATH, MKE_CRDS } from "../../world/support/mke-crds";
+import { MKE_CONFIG_PATH, MKE_CRDS, NODE_PLAN_CRD } from "../../world/support/mke-crds";
 import { TestCa } from "../../world/support/pki";
 import { skipWithout } from "../../world/support/real-parts";
 
@@ -221,6 +221,17 @@ describe("MKE on a real kube-apiserver", function () {
             assert.deepEqual(await kube.mke.plans(), [{ name: "autopilot", state: "" }]);
             await server.request("PATCH", `${PLANS}/autopilot/status`, { status: { state: "Completed" } });
             assert.deepEqual(await kube.mke.plans(), [{ name: "autopilot", state: "Completed" }]);
+        });
+
+        it("lists the Nodes that a Plan of the system-upgrade-controller is upgrading", async () => {
+            const path = "/apis/upgrade.cattle.io/v1/namespaces/mke/plans";
+            assert.deepEqual(await kube.mke.nodePlans(), []);
+            await server.request("POST", CRDS, NODE_PLAN_CRD);
+            await eventually(() => server.request("GET", path));
+            await create(path, "upgrade.cattle.io/v1", "Plan", { metadata: { name: "os" } });
+            assert.deepEqual(await kube.mke.nodePlans(), [{ name: "mke/os", applying: [] }]);
+            await server.request("PATCH", `${path}/os/status`, { status: { applying: ["c1"] } });
+            assert.deepEqual(await kube.mke.nodePlans(), [{ name: "mke/os", applying: ["c1"] }]);
         });
 
         it("shows workloads and restarts them as kubectl does", async () => {

@@ -23,6 +23,11 @@ const ofVersion = (k0sVersion: string) => {
     return { ...rest, helper: { ...helper, k0sVersion } };
 };
 
+const applyingOn = (name: string, minutes: number, ready = true): Partial<Versions> => ({
+    nodePlans: [{ name: "mke/upgrade", applying: [name] }],
+    cluster: cluster({ nodes: [node(name, { ready, readySince: cluster().now - minutes * 60_000 })] }),
+});
+
 const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
     ["a removal from a cluster that is alike", {}, undefined],
     ["a controller of the cluster's version", installs("controller", THEIRS), undefined],
@@ -70,6 +75,10 @@ const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
         { plans: [{ name: "autopilot", state: "SchedulableWait" }] },
         /unfinished \(SchedulableWait\)/,
     ],
+    ["a system upgrade of another Node", applyingOn("c1", 60), /mke\/upgrade .* is upgrading Node c1/],
+    ["a system upgrade of a Node that has just joined", applyingOn("c1", 1), undefined],
+    ["a system upgrade that is stuck on a dead Node", applyingOn("c1", 60, false), undefined],
+    ["a system upgrade that is stuck on the target", applyingOn("c4", 60), undefined],
     ["a plan under way", { plans: [{ name: "autopilot", state: "Schedulable" }] }, /unfinished/],
     ["a plan in a state nobody knows", { plans: [{ name: "autopilot", state: "Resting" }] }, /unfinished/],
     [

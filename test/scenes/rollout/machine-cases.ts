@@ -17,11 +17,15 @@ const nodeNames = ({ cluster }: Simulation): unknown[] =>
 
 export const MACHINE_CASES: readonly RolloutCase[] = [
     {
-        title: "waits for cloud-init, and joins under the name that it sets",
+        title: "waits for cloud-init, warns about its errors, and joins under the name that it sets",
         start,
         async play(fleet) {
             const host = Object.assign(fleet.sim.find("w1"), { runsCloudInit: true });
-            fleet.sim.world.clock.after(90, () => Object.assign(host, { hostName: DNS_NAME, runsCloudInit: false }));
+            fleet.sim.world.clock.after(90, () =>
+                Object.assign(host, { hostName: DNS_NAME, runsCloudInit: false, hasCloudInitFailed: true }),
+            );
+            await fleet.up({ workers: ["w1"] });
+            assert.match(fleet.log, /cloud-init has reported errors/);
             await fleet.converge({ workers: ["w1"] });
             assert.deepEqual(nodeNames(fleet.sim), ["c1", DNS_NAME]);
         },

@@ -4,16 +4,20 @@ import { tellImages } from "../../../provider/stages/files/configuration-notes";
 import { scene } from "../../world/support/fake-operation";
 
 describe("the note about an empty images directory", () => {
-    const logWith = async (path: string): Promise<string> => {
+    const logWith = async (path: string, role: "worker" | "controller" = "worker"): Promise<string> => {
         const config = { spec: { images: { default_pull_policy: "Never" } } };
         const { operation, lines } = scene({
             name: "w1",
             config,
-            inputs: { files: { [path]: { content: "x", mode: "0644", owner: "root", group: "root" } } },
+            inputs: { role, files: { [path]: { content: "x", mode: "0644", owner: "root", group: "root" } } },
         });
         await tellImages(operation);
         return lines.join("\n");
     };
+
+    it("is not logged for a controller without a kubelet", async () => {
+        assert.equal(await logWith("/etc/example", "controller"), "");
+    });
 
     it("is logged only if `files` supplies no bundle", async () => {
         assert.match(await logWith("/var/lib/k0s/images-old/bundle.tar"), /images is empty/);

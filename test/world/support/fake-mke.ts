@@ -37,6 +37,7 @@ export function fakeMke(calls: Calls, objects: MkeObjects, answers: Partial<MkeK
         restart: async () => undefined,
         workerConfig: async () => undefined,
         plans: async () => objects.plans ?? [],
+        nodePlans: async () => [],
         dockerConfig: async (name) => objects.dockerConfigs?.[name],
     };
     return recorded("mke", calls, own, answers, {

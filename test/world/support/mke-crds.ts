@@ -5,6 +5,8 @@ export const MKE_CRDS = [
     definition("autopilot.k0sproject.io", "v1beta2", "Plan", "Cluster"),
 ] as const;
 
+export const NODE_PLAN_CRD = definition("upgrade.cattle.io", "v1", "Plan", "Namespaced");
+
 export const MKE_CONFIG_PATH = "/apis/mke.mirantis.com/v1alpha1/namespaces/mke/mkeconfigs/mke";
 
 function definition(group: string, version: string, kind: string, scope: "Namespaced" | "Cluster") {

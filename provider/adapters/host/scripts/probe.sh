@@ -103,7 +103,11 @@ machine() {
     else
         say_file os-release-b64 /usr/lib/os-release
     fi
-    if [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ]; then say cloud-init running; fi
+    if [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ]; then
+        say cloud-init running
+    elif [ -r /run/cloud-init/result.json ] && tr -d ' \n' </run/cloud-init/result.json | grep -q '"errors":\["'; then
+        say cloud-init failed
+    fi
     say arch "$(uname -m)"
     say cpus "$(cpus)"
     say memory-kib "$(memory_kib)"

@@ -2,15 +2,14 @@
 # in:  FLAG_FILE (which Debian's and Ubuntu's packages create)
 # out: yes, no, or unknown if the distribution's tool is missing
 
-# ask CODE COMMAND…: the command exits with CODE if a reboot is required, and with 0 if not
+# ask COMMAND…: if a reboot is required, dnf exits with 1 and zypper with 102
 ask() {
-    required=$1
-    shift
     code=0
     said=$("$@" 2>&1) || code=$?
-    case $code in
-    0) printf no ;;
-    "$required") printf yes ;;
+    # dnf also exits with 1 after any error, so only its message distinguishes the two.
+    case $code:$said in
+    0:*) printf no ;;
+    1:*"Reboot is required"* | 102:*) printf yes ;;
     *) fail "$* exited with code $code: $said" ;;
     esac
 }
@@ -18,13 +17,14 @@ ask() {
 if [ -e "$FLAG_FILE" ]; then
     printf yes
 elif have dnf5 && dnf5 needs-restarting --help >/dev/null 2>&1; then
-    ask 1 dnf5 needs-restarting
+    # Repositories only add advisories, and an air-gapped host may not reach them.
+    ask dnf5 '--setopt=*.skip_if_unavailable=true' needs-restarting
 elif have needs-restarting; then
-    ask 1 needs-restarting -r
+    ask needs-restarting -r
 elif have dnf && ! have dnf5 && dnf --help 2>/dev/null | grep -q '^needs-restarting'; then
-    ask 1 dnf needs-restarting -r
+    ask dnf needs-restarting -r
 elif have zypper; then
-    ask 102 zypper needs-rebooting
+    ask zypper needs-rebooting
 elif have dpkg; then
     printf no
 else

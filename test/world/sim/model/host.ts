@@ -93,6 +93,7 @@ export class SimHost {
     /** Ports on which it rejects new connections from other hosts. */
     rejectedPorts: readonly number[] = [];
     runsCloudInit = false;
+    hasCloudInitFailed = false;
     /** The free space of volumes in MiB, by mount point. */
     readonly volumes = new Map<string, number>();
     /** `AllowTcpForwarding no` in its sshd_config. */

@@ -35,6 +35,7 @@ export const probe: Program = (host, values) => {
         ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
         ...host.routes.map((cidr): Line => ["router-route", cidr]),
         ...(host.runsCloudInit ? [["cloud-init", "running"] as Line] : []),
+        ...(host.hasCloudInitFailed ? [["cloud-init", "failed"] as Line] : []),
         ...lock(host),
         ["end", ""],
     ];
