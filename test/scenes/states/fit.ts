@@ -51,13 +51,15 @@ interface StoredResource {
     readonly inputs: Values;
     readonly outputs: Values;
     readonly dependencies?: readonly string[];
+    readonly delete?: boolean;
     readonly initErrors?: readonly string[];
 }
 
-/** The dynamic resources of a decrypted state, by name, as the provider receives them. */
-export function resourcesIn({ deployment }: Deployment): Map<string, StoredResource> {
+/** The dynamic resources of a decrypted state, by name, as the provider receives them. `isReplaced` selects those that await their delete. */
+export function resourcesIn({ deployment }: Deployment, isReplaced = false): Map<string, StoredResource> {
     const { resources } = unwrapped(deployment) as { readonly resources: readonly StoredResource[] };
-    return new Map(resources.filter(({ type }) => type.includes(":dynamic")).map((one) => [nameOf(one.urn), one]));
+    const selected = resources.filter((one) => one.type.includes(":dynamic") && (one.delete ?? false) === isReplaced);
+    return new Map(selected.map((one) => [nameOf(one.urn), one]));
 }
 
 export function nameOf(urn: string): string {
@@ -99,10 +101,10 @@ function changeFor(sim: Simulation, recording: Recording, state: Deployment): Ch
         [connection.privateKey, today.privateKey],
         [connection.proxy.port, today.proxy?.port ?? 0],
     ]);
-    const scene = SCENES[recording.scene];
-    for (const name of Object.keys(scene.status)) {
-        const { hostKey } = outputsIn(state, resourceOf(scene, name));
-        if (hostKey) whole.set(hostKey, fingerprintOf(parseKey(sim.find(name).hostKey).getPublicSSH()));
+    for (const { outputs } of [...resourcesIn(state).values(), ...resourcesIn(state, true).values()]) {
+        const host = sim.hosts.find(({ address }) => address === outputs["host"]);
+        if (host && outputs["hostKey"])
+            whole.set(outputs["hostKey"], fingerprintOf(parseKey(host.hostKey).getPublicSSH()));
     }
     const members = memberIds(sim);
     const parts = [

@@ -5,8 +5,18 @@ import { K0S_VERSION, type Simulation } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
+import { installPlugin } from "../e2e/remote-cluster";
 import { isRecorded, recordingOf, writeRecording } from "./recording";
-import { programOf, resourceOf, type Scene, type SceneName, SCENES, startCluster, startMachines } from "./scenes";
+import {
+    declareComponents,
+    programOf,
+    resourceOf,
+    type Scene,
+    type SceneName,
+    SCENES,
+    startCluster,
+    startMachines,
+} from "./scenes";
 
 async function record(pulumi: string, release: string, name: SceneName): Promise<string> {
     const scene: Scene = SCENES[name];
@@ -28,6 +38,11 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
 async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
     if (scene.isBootstrapped !== true) startCluster(sim);
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
+    if (scene.components === "plugin") await installPlugin(engine);
+    if (scene.predecessors !== undefined)
+        await engine.up(() =>
+            Promise.resolve(void declareComponents(scene, sim.connectionArgs("c1"), scene.predecessors)),
+        );
     for (const name of scene.half) sim.find(name).failing.set("install-service", "no space left on device");
     const up = engine.up(programOf(scene, sim.connectionArgs("c1")));
     await (scene.half.length === 0 ? up : up.then(unexpected, () => undefined));

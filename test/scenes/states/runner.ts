@@ -25,9 +25,18 @@ serveCases(async (index) => {
 });
 
 function load(stack: Stack, state: Deployment): void {
-    for (const [name, { id, inputs, outputs, dependencies = [], initErrors }] of resourcesIn(state)) {
-        const dependsOn = dependencies.map(nameOf);
-        stack.state.set(name, { id, inputs, outs: outputs, dependsOn, isUnfinished: initErrors !== undefined });
+    for (const isReplaced of [false, true]) {
+        for (const [name, { id, inputs, outputs, dependencies = [], initErrors }] of resourcesIn(state, isReplaced)) {
+            const kept = {
+                id,
+                inputs,
+                outs: outputs,
+                dependsOn: dependencies.map(nameOf),
+                isUnfinished: initErrors !== undefined,
+            };
+            if (isReplaced) stack.replaced.set(kept, name);
+            else stack.state.set(name, kept);
+        }
     }
 }
 
@@ -49,7 +58,11 @@ async function check(sim: Simulation, stack: Stack, scene: Scene): Promise<void>
     assert.deepEqual(outputs(), before, "a refresh finds what was recorded");
 
     for (const [name, kept] of stored) stack.state.set(name, kept);
-    assert.deepEqual(await up(), troubled.map((machine) => `update ${resourceOf(scene, machine)}`).sort());
+    const deletes = Object.keys(scene.predecessors ?? {}).map((machine) => `delete ${resourceOf(scene, machine)}`);
+    assert.deepEqual(
+        await up(),
+        [...deletes, ...troubled.map((machine) => `update ${resourceOf(scene, machine)}`)].sort(),
+    );
     assert.deepEqual(new Set(statuses()), new Set(["ready"]));
     assertRunning(sim, scene);
 

@@ -8,8 +8,10 @@ import {
     MkeWorkerNode,
     MkeWorkerPool,
 } from "pulumi-mke";
+import { Cluster, type ClusterComponentArgs } from "../../../sdk/plugin/cluster";
 import { K0S_VERSION, type Simulation, startSimulation } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
+import { RemoteCluster } from "../e2e/remote-cluster";
 
 /** Machines of every scene, by their names in the simulation; c1 is the first controller. */
 export const MACHINES = { c1: "10.77.0.11", c2: "10.77.0.12", c3: "10.77.0.13", w1: "10.77.0.21" } as const;
@@ -21,6 +23,8 @@ const SPEED = 30;
 const K0S_CONFIG = { spec: { api: { externalAddress: BALANCER } } } as const;
 const UPGRADE_TARGET = "v1.36.4+k0s.0";
 
+type Moved = Readonly<Partial<Record<Machine, Machine>>>;
+
 export interface Scene {
     /** Resources of its program, by the machine they are for. */
     readonly controllers: readonly Machine[];
@@ -31,8 +35,10 @@ export interface Scene {
     readonly stopped: readonly Machine[];
     /** `status` of each resource in the recorded state. */
     readonly status: Readonly<Partial<Record<Machine, string>>>;
-    /** Declares the nodes through components: host lists with all defaults, or host records with the components' options. */
-    readonly components?: "lists" | "records";
+    /** Declares the nodes through components: host lists with all defaults, host records with the components' options, or `mke.Cluster`. */
+    readonly components?: "lists" | "records" | "plugin";
+    /** By key: the machine that a first run gave the node. Its delete is pending in the recorded state. */
+    readonly predecessors?: Moved;
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
     /** The control plane component creates the cluster on blank machines. */
@@ -98,6 +104,16 @@ export const SCENES = {
         failsAt: "reboot",
         status: { ...JOINED.status, w1: "degraded" },
     },
+    "plugin-cluster": { ...JOINED, components: "plugin" },
+    "replacement-failed": {
+        controllers: ["c1", "c2"],
+        workers: [],
+        components: "records",
+        predecessors: { c2: "c3" },
+        half: ["c2"],
+        stopped: [],
+        status: { c1: "ready", c2: "joining" },
+    },
     degraded: {
         controllers: ["c1"],
         workers: ["w1"],
@@ -120,7 +136,7 @@ export type SceneName = keyof typeof SCENES;
 export function resourceOf({ components }: Scene, machine: string): string {
     if (components === undefined) return machine;
     const key = components === "lists" ? MACHINES[machine as Machine] : machine;
-    return `${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
+    return `${components === "plugin" ? "prod-" : ""}${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
 }
 
 /** Blank machines; `machineIds`: those they had when the state was recorded. */
@@ -156,6 +172,8 @@ const CLUSTERS = {
  * first and goes last.
  */
 export function programOf(scene: Scene, connection: ConnectionArgs, form?: Form): PulumiFn {
+    if (scene.components === "plugin")
+        return () => Promise.resolve(void new RemoteCluster(clusterArgs(scene, connection)));
     return () => Promise.resolve(void declareNodes(scene, connection, form));
 }
 
@@ -166,6 +184,7 @@ export function formsOf({ components }: Scene): readonly Form[] {
 }
 
 export function declareNodes(scene: Scene, connection: ConnectionArgs, form: Form = "recorded"): Resource[] {
+    if (scene.components === "plugin") return new Cluster("prod", clusterArgs(scene, connection), {}).nodes;
     if (scene.components !== undefined) return declareComponents(scene, connection);
     const { controllers, workers, isCustomized = false } = scene;
     const hosts = (["c1", "c2", "c3"] as const).map((name) => MACHINES[name]);
@@ -191,12 +210,25 @@ export function declareNodes(scene: Scene, connection: ConnectionArgs, form: For
     ];
 }
 
-function declareComponents(scene: Scene, connection: ConnectionArgs): Resource[] {
+function clusterArgs({ controllers, workers }: Scene, connection: ConnectionArgs): ClusterComponentArgs {
+    const common = (names: readonly Machine[]) => ({
+        hosts: Object.fromEntries(names.map((name) => [name, { host: MACHINES[name], triggers: ["attachment"] }])),
+        preflight: { os: false, minDiskMiB: false as const },
+        strategy: "in-place" as const,
+    });
+    return {
+        connection,
+        controlPlane: { ...common(controllers), onDestroy: "reset", cluster: { minControllers: 2 } },
+        pools: { worker: { ...common(workers), maxUnavailable: 1 } },
+    };
+}
+
+export function declareComponents(scene: Scene, connection: ConnectionArgs, moved: Moved = {}): Resource[] {
     const { controllers, workers, components, isBootstrapped = false, upgradesTo } = scene;
     const isRecords = components === "records";
     const common = (names: readonly Machine[]) => ({
         hosts: isRecords
-            ? Object.fromEntries(names.map((name) => [name, MACHINES[name]]))
+            ? Object.fromEntries(names.map((name) => [name, MACHINES[moved[name] ?? name]]))
             : names.map((name) => MACHINES[name]),
         connection,
         preflight: { os: false, minDiskMiB: false as const },

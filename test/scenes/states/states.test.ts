@@ -9,6 +9,7 @@ import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { controller, newRun, worker } from "../../world/support/provider";
 import { skipWithout } from "../../world/support/real-parts";
+import { installPlugin } from "../e2e/remote-cluster";
 import { TIME_LIMIT } from "../e2e/scene";
 import { assertErased, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
@@ -78,6 +79,7 @@ describe("the engine previews, refreshes and destroys a recorded state", functio
             const sim = await startMachines(machineIdsOf(recording));
             const engine = await Engine.start(findPulumi() ?? "", { fastStart: true });
             open = { engine, sim };
+            if (scene.components === "plugin") await installPlugin(engine);
             await engine.takeOver(fit(sim, recording, decrypted(recording.state)));
             for (const stopped of scene.stopped) sim.find(stopped).stopService();
             await check(engine, sim, scene);
@@ -88,7 +90,9 @@ describe("the engine previews, refreshes and destroys a recorded state", functio
 async function check(engine: Engine, sim: Simulation, scene: Scene): Promise<void> {
     const machines = Object.keys(scene.status);
     const outputs = () => Promise.all(machines.map((machine) => engine.outputsOf(resourceOf(scene, machine))));
-    const others = 1 + (scene.components === undefined ? 0 : 2) + (scene.isBootstrapped === true ? 1 : 0);
+    const components = { lists: 2, records: 2, plugin: 3, none: 0 }[scene.components ?? "none"];
+    const replaced = Object.keys(scene.predecessors ?? {}).length;
+    const others = 1 + components + (scene.isBootstrapped === true ? 1 : 0);
     // Pulumi counts a node with drift as an update, even in a refresh that finds nothing new.
     const update = troubledIn(scene).length;
     const changes = { same: others + machines.length - update, ...(update > 0 && { update }) };
@@ -96,7 +100,7 @@ async function check(engine: Engine, sim: Simulation, scene: Scene): Promise<voi
 
     for (const form of formsOf(scene))
         assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), changes, form);
-    assert.deepEqual(await engine.refresh(), changes);
+    assert.deepEqual(await engine.refresh(), { ...changes, same: changes.same + replaced });
     assert.deepEqual(await outputs(), recorded);
 
     if (scene.components === "lists") {

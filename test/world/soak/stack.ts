@@ -35,7 +35,7 @@ interface Plan {
 export class Stack {
     readonly state = new Map<string, Kept>();
     /** Replaced resources whose delete is pending, with their names. They stay in the state across runs. */
-    private readonly replaced = new Map<Kept, string>();
+    readonly replaced = new Map<Kept, string>();
     private command: Command | undefined;
 
     constructor(
