@@ -4,7 +4,5 @@ runtime:
   name: python
   options:
     virtualenv: venv
-plugins:
-  providers:
-    - name: mke
-      path: .
+packages:
+  mke: ./plugin

@@ -1,11 +1,12 @@
 #!/usr/bin/env node
-/** `pulumi-resource-mke`: the plugin that `pulumi package add` turns into an SDK. */
+/** `pulumi-resource-mke`: the plugin that `pulumi install` turns into an SDK. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
-import { learnRemoteParent, watchConstructRequests } from "../sdk-internals";
+import { refuseUpdate } from "../refusal";
+import { internalsOf, learnRemoteParent, watchConstructRequests } from "../sdk-internals";
 import { Cluster, CLUSTER_TYPE, type ClusterComponentArgs } from "./cluster";
 import { optionsOfCluster } from "./options";
 
@@ -23,10 +24,10 @@ const provider: pulumi.provider.Provider = {
             const { urn, outputs } = new Cluster(name, inputs as ClusterComponentArgs, opts);
             return { urn, state: outputs };
         } catch (error) {
-            // The message names the properties. Given their paths, the engine would print their values, which may be unmarked credentials.
-            throw error instanceof ProgramError
-                ? new sdk.InputPropertiesError({ message: error.message, errors: [] })
-                : error;
+            // Python prints a traceback for any error of `construct`, even an InputPropertiesError. A failed `check` ends the run without one.
+            if (error instanceof ProgramError)
+                await internalsOf(refuseUpdate(name, error.message, opts.parent).urn).promise();
+            throw error;
         }
     },
 };

@@ -147,7 +147,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ],
     "docs/guides/other-languages.md": Object.entries({
         'npm install "git+$REPO"': "npm install",
-        "pulumi package add ./pulumi-resource-mke": "pulumi package add ./pulumi-resource-mke",
+        "pulumi install": "pulumi install",
         "pulumi config set --secret privateKey < ~/.ssh/id_ed25519": "pulumi config set --secret privateKey",
         [`pulumi config set controllers '["10.0.1.10", "10.0.1.11", "10.0.1.12"]'`]: "pulumi config set controllers",
         "pulumi up": "pulumi up",

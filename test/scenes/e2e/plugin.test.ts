@@ -106,7 +106,7 @@ describeEngine("the component for other languages", (start) => {
         assert.deepEqual(Object.keys((await up({ triggers: [2] })).changes), ["same"]);
 
         const refusal = await refusalOf(scene, () => up({ opts: { dependsOn: ["hunter2"] } }));
-        assert.match(refusal, /has a problem: .*controlPlane.hosts\["a"\].opts.dependsOn` must list outputs/);
+        assert.match(refusal, /Refusal resource .*controlPlane.hosts\["a"\].opts.dependsOn` must list outputs/);
         assert.doesNotMatch(refusal, /hunter2/);
     });
 

@@ -9,7 +9,7 @@ import { pathIn, textOf } from "../examples/example";
 
 describeEngine("the Python example, from the packed tarball", (start) => {
     it("adds, refreshes and removes a controller", async function () {
-        skipWithout(this, "pulumi-language-python");
+        skipWithout(this, "pulumi-language-python", "pulumi-language-nodejs");
         const { sim, engine } = await start(["c2"]);
         const run = async (commands: string, fails = false): Promise<string> => {
             const { status, stdout } = await engine.shell(`exec 2>&1; unset NODE_PATH; ${commands}`);
@@ -26,7 +26,8 @@ describeEngine("the Python example, from the packed tarball", (start) => {
         await run(
             `npm pack --ignore-scripts --silent ${root} && npm install --prefer-offline --no-audit ./pulumi-mke-*.tgz`,
         );
-        await run("pulumi package add ./pulumi-resource-mke");
+        await run("pulumi install");
+        assert.match(await run("cat Pulumi.yaml"), /mke: \.\/plugin/);
         await run("pulumi config set --secret privateKey < key");
         const up = (...names: string[]): Promise<string> =>
             run(
