@@ -18,8 +18,6 @@ export interface Diagnostic {
 /** Calls `fallBack` if it cannot deliver the diagnostic. */
 export type DiagnosticSink = (diagnostic: Diagnostic, fallBack: () => void) => void;
 
-/** Starts a line, or the outcome of a stage. Pulumi prints its own label. */
-const WARNING_LABEL = /(?<=^|… )warning: /;
 /** Previews capitalise what loses data or stops pods. */
 const DESTRUCTIVE = /\b(ERASED|REBOOTED)\b/;
 
@@ -39,11 +37,11 @@ export function rowLog({ name, urn }: Row, ordinary: "status" | "info"): Log {
         ordinary === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
         line(text, from = "normal") {
-            const isWarning = WARNING_LABEL.test(text) || DESTRUCTIVE.test(text);
-            if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !DESTRUCTIVE.test(text)) return;
+            const isWarning = DESTRUCTIVE.test(text);
+            if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !isWarning) return;
             const otherwise = from === "quiet" || level === "debug" ? "info" : ordinary;
             const severity = isWarning ? "warning" : otherwise;
-            const message = printable(severity === "status" ? text : named(text.replace(WARNING_LABEL, "")));
+            const message = printable(severity === "status" ? text : named(text));
             send({ urn, severity, message }, () => plain.line(text, from));
         },
         warn(text, stage) {

@@ -22,8 +22,6 @@ export interface Check<On, Context, Needs extends Need = Need> {
     readonly steps: (subject: On, context: Context) => Steps<On>;
 }
 
-const WARNING = "warning: ";
-
 /**
  * Runs the checks that write nothing, and returns their results instead of throwing or logging them. It continues after an external
  * check has failed, so that such a failure cannot hide a certain one. `unknown`: names of inputs whose values are substitutes.
@@ -38,9 +36,7 @@ export async function dryRunChecks<On extends Staged, Context>(
     const unchecked: string[] = [];
     const warnings: string[] = [];
     const log: Log = {
-        line(text) {
-            if (text.startsWith(WARNING)) warnings.push(text.slice(WARNING.length));
-        },
+        line: () => undefined,
         warn(text, stage) {
             if (stage === undefined) warnings.push(text);
         },

@@ -26,6 +26,13 @@ describe("a resource's row", () => {
         ]);
     });
 
+    it("does not turn a line into a warning because of its prefix", () => {
+        assert.deepEqual(
+            sentBy("status", (log) => log.line("warning: quoted output")),
+            ["status warning: quoted output"],
+        );
+    });
+
     it("starts with the resource's name in a preview", () => {
         assert.deepEqual(
             sentBy("info", (log) => log.warn("it would be refused")),
