@@ -3,7 +3,7 @@ import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import { performance as realPerformance } from "node:perf_hooks";
 import { install } from "@sinonjs/fake-timers";
-import { useSshTransport } from "../sim/servers/in-memory";
+import { useTransport } from "../sim/servers/in-memory";
 import { Link } from "../sim/servers/in-memory/link";
 
 /** What this process has open while it waits for nothing but time. Anything else, such as a thread that reads a file, will answer. */
@@ -15,10 +15,10 @@ const DAYS_AGO = 30;
 
 /**
  * From now on time passes at once whenever this process has nothing else to do: a wait of minutes takes no time, and a busy machine
- * makes nothing late. Everything that takes part must run in this process, so SSH needs no wire either.
+ * makes nothing late. Everything that takes part must run in this process, so its connections need no wire either.
  */
 export function hurryTime(): void {
-    useSshTransport("memory");
+    useTransport("memory");
     const { nodeTiming } = realPerformance;
     // grpc-js does not ask for it, and an answer in two parts waits 40 ms for the other end's kernel.
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));

@@ -1,8 +1,4 @@
-import { type IncomingMessage, type ServerResponse } from "node:http";
-import { createServer, type Server } from "node:https";
 import type { Duplex } from "node:stream";
-import type { TLSSocket } from "node:tls";
-import { gzipSync } from "node:zlib";
 import { TIMING } from "../timing";
 import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
@@ -10,18 +6,17 @@ import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
 import { serveObjects } from "./api-objects";
+import { HttpsServer } from "./https-server";
+import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
 
 /** Times that the simulation stores in simulated time; clients compare their age with real clocks. */
 const TIME_FIELDS = new Set(["creationTimestamp", "deletionTimestamp", "lastTransitionTime", "lastHeartbeatTime"]);
 
-/** kube-apiserver packs what is at least so long, for who can read it (`APIResponseCompression`). */
-const PACKED_FROM = 128 * 1024;
-
 /** The Kubernetes API over HTTPS, for all simulated controllers. It never listens: connections are handed to it. */
 export class ApiServers {
-    private readonly servers = new Map<SimHost, { readonly daemon: ControllerDaemon; readonly server: Server }>();
+    private readonly servers = new Map<SimHost, { readonly daemon: ControllerDaemon; readonly server: HttpsServer }>();
 
     constructor(private readonly world: () => World) {}
 
@@ -29,7 +24,7 @@ export class ApiServers {
         const { daemon } = host.units;
         if (!(daemon instanceof ControllerDaemon) || daemon.cluster === undefined) return void stream.destroy();
         stream.on("error", () => undefined);
-        this.serverOf(host, daemon, daemon.cluster).emit("connection", stream);
+        this.serverOf(host, daemon, daemon.cluster).accept(stream);
     }
 
     close(): void {
@@ -37,15 +32,16 @@ export class ApiServers {
         this.servers.clear();
     }
 
-    private serverOf(host: SimHost, daemon: ControllerDaemon, { pki }: SimCluster): Server {
+    private serverOf(host: SimHost, daemon: ControllerDaemon, { pki }: SimCluster): HttpsServer {
         const known = this.servers.get(host);
         if (known?.daemon === daemon) return known.server;
         known?.server.closeAllConnections();
         const position = known === undefined ? this.servers.size : [...this.servers.keys()].indexOf(host);
         const { cert, key } = pki.otherApiServers[(position - 1) % pki.otherApiServers.length] ?? pki.apiServer;
-        const options = { cert, key, ca: pki.ca, requestCert: true, rejectUnauthorized: false };
-        const server = createServer(options, (request, response) => void this.answer(host, daemon, request, response));
-        server.on("tlsClientError", () => undefined);
+        const server = new HttpsServer({
+            identity: { cert, key, ca: pki.ca },
+            answer: (request) => this.answer(host, daemon, request),
+        });
         this.servers.set(host, { daemon, server });
         return server;
     }
@@ -53,34 +49,31 @@ export class ApiServers {
     private async answer(
         host: SimHost,
         daemon: ControllerDaemon,
-        incoming: IncomingMessage,
-        response: ServerResponse,
-    ): Promise<void> {
+        incoming: HttpRequest,
+    ): Promise<HttpResponse | undefined> {
         try {
-            const request = await readRequest(incoming);
+            const request = parseRequest(incoming);
             const { status, content } = await this.respond(host, daemon, incoming, request);
-            if (!daemon.apiRuns || host.units.daemon !== daemon) return void incoming.socket.destroy();
+            if (!daemon.apiRuns || host.units.daemon !== daemon) return undefined;
             const isText = typeof content === "string";
             const body = isText ? content : this.render(content);
-            const isPacked = body.length >= PACKED_FROM && incoming.headers["accept-encoding"] === "gzip";
-            response.writeHead(status, {
+            const headers = {
                 "content-type": isText ? "text/plain" : "application/json",
                 date: new Date(this.wall(Date.now())).toUTCString(),
-                ...(isPacked && { "content-encoding": "gzip" }),
-            });
-            response.end(isPacked ? gzipSync(body, { level: 1 }) : body);
+            };
+            return { status, headers, body };
         } catch (error) {
             this.world().events.add("problem", `the simulated API failed: ${(error as Error).stack}`, {
                 host: host.name,
             });
-            incoming.socket.destroy();
+            return undefined;
         }
     }
 
     private async respond(
         host: SimHost,
         daemon: ControllerDaemon,
-        incoming: IncomingMessage,
+        incoming: HttpRequest,
         request: ApiRequest,
     ): Promise<ApiResponse> {
         const { cluster, member } = daemon;
@@ -88,7 +81,7 @@ export class ApiServers {
         if (request.path.startsWith("/readyz") || request.path === "/livez" || request.path === "/healthz") {
             return this.health(daemon, request.path);
         }
-        if (!isAuthorized(incoming)) {
+        if (!incoming.isAuthorized) {
             return new StatusError(401, "Unauthorized", "Unauthorized").response;
         }
         if (request.path === "/version") return { status: 200, content: versionOf(daemon) };
@@ -151,25 +144,12 @@ export class ApiServers {
     }
 }
 
-function isAuthorized({ socket }: IncomingMessage): boolean {
-    return (socket as Partial<TLSSocket>).authorized === true;
-}
-
 function versionOf({ config }: ControllerDaemon): object {
     const [major, minor] = config.version.replace(/^v/, "").split(".");
     return { major, minor, gitVersion: config.version.replace(/\+k0s.*$/, "+k0s"), platform: "linux/amd64" };
 }
 
-async function readRequest(incoming: IncomingMessage): Promise<ApiRequest> {
-    const chunks: Buffer[] = [];
-    for await (const chunk of incoming) chunks.push(chunk as Buffer);
-    const text = Buffer.concat(chunks).toString("utf8");
-    const url = new URL(incoming.url ?? "/", "https://localhost");
-    return {
-        method: incoming.method ?? "GET",
-        path: url.pathname,
-        query: url.searchParams,
-        contentType: incoming.headers["content-type"] ?? "application/json",
-        body: text === "" ? undefined : (JSON.parse(text) as unknown),
-    };
+function parseRequest({ method, url, contentType = "application/json", body }: HttpRequest): ApiRequest {
+    const { pathname: path, searchParams: query } = new URL(url, "https://localhost");
+    return { method, path, query, contentType, body: body === "" ? undefined : (JSON.parse(body) as unknown) };
 }

@@ -3,8 +3,8 @@ import type { Duplex } from "node:stream";
 import type { ParsedKey } from "ssh2";
 import type { World } from "../model/world";
 import { forwardFrom } from "./forwarding";
-import { bastions } from "./in-memory";
-import type { MemorySocket } from "./in-memory/channel";
+import { MemorySocket } from "./in-memory/channel";
+import { Link } from "./in-memory/link";
 import { parseKey } from "./ssh-server";
 import { serveSsh, type Sshd } from "./sshd";
 
@@ -16,6 +16,8 @@ interface Connection {
 
 /** The one server that listens: an SSH bastion on loopback, whose forwarded connections end inside the simulation. */
 export class Bastion {
+    static readonly byPort = new Map<number, Bastion>();
+
     private readonly listener: NetServer;
     private readonly sshd: Sshd;
     private readonly connections = new Set<Connection>();
@@ -36,8 +38,14 @@ export class Bastion {
     static async start(world: World, hostKey: string, userKey: ParsedKey): Promise<Bastion> {
         const bastion = new Bastion(world, hostKey, userKey);
         await new Promise<void>((resolve) => bastion.listener.listen(0, "127.0.0.1", resolve));
-        bastions.set(bastion.port, (socket) => bastion.accept(socket.peer, inMemory(socket)));
+        Bastion.byPort.set(bastion.port, bastion);
         return bastion;
+    }
+
+    connectInMemory(): MemorySocket {
+        const socket = new MemorySocket(new Link());
+        this.accept(socket.peer, inMemory(socket));
+        return socket;
     }
 
     get port(): number {
@@ -60,7 +68,7 @@ export class Bastion {
     }
 
     close(): Promise<void> {
-        if (this.listener.listening) bastions.delete(this.port);
+        if (this.listener.listening) Bastion.byPort.delete(this.port);
         for (const { destroy } of this.connections) destroy();
         return new Promise((resolve) => this.listener.close(() => resolve()));
     }

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { loadPackageDefinition, Server, ServerCredentials, type handleUnaryCall } from "@grpc/grpc-js";
-import { loadSync } from "@grpc/proto-loader";
+import { loadSync, type ServiceDefinition } from "@grpc/proto-loader";
 import { connect } from "node:net";
 import { root } from "../../support/root";
 import { ControllerDaemon } from "../k0s/controller";
@@ -9,10 +9,12 @@ import type { SimCluster } from "../k0s/cluster";
 import { EtcdError, type EtcdMember, peerUrl } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
+import { etcdOf } from "../k0s/releases";
+import { type Call, type Result, serveCalls } from "./in-memory/etcd";
+import { peek } from "./peek";
 
 type Message = Readonly<Record<string, unknown>>;
 type Handler = (seat: Seat, request: Message) => Promise<Message>;
-import { etcdOf } from "../k0s/releases";
 
 /** One member's view: who is asked. */
 interface Seat {
@@ -22,7 +24,10 @@ interface Seat {
     readonly member: EtcdMember;
 }
 
+const UNKNOWN = 2;
+const UNIMPLEMENTED = 12;
 const UNAVAILABLE = 14;
+const TLS_HANDSHAKE = 0x16;
 const PROTO = join(root, "node_modules", "etcd3", "proto", "rpc.proto");
 const SHUT_DOWN = new EtcdError(UNAVAILABLE, "server stopped");
 
@@ -40,12 +45,11 @@ export class EtcdServers {
         const { daemon } = host.units;
         stream.on("error", () => undefined);
         if (!(daemon instanceof ControllerDaemon) || daemon.cluster === undefined) return void stream.destroy();
-        void this.portOf(host, daemon, daemon.cluster).then((port) => {
-            const socket = connect(port, "127.0.0.1").setNoDelay(true);
-            socket.on("error", () => stream.destroy());
-            socket.on("close", () => stream.destroy());
-            stream.on("close", () => socket.destroy());
-            stream.pipe(socket).pipe(stream);
+        const { cluster } = daemon;
+        const identity = { ...cluster.pki.etcdServer, ca: cluster.pki.etcdCa };
+        peek(stream, ([first]) => {
+            if (first === TLS_HANDSHAKE) void this.portOf(host, daemon, cluster).then((port) => relay(stream, port));
+            else serveCalls(stream, identity, (call) => this.answerInMemory(host, daemon, call));
         });
     }
 
@@ -60,7 +64,7 @@ export class EtcdServers {
         const server = new Server();
         this.running.push(server);
         const services = loadPackageDefinition(definition()) as unknown as EtcdServices;
-        for (const [name, handlers] of Object.entries({ Cluster: CLUSTER, Maintenance: MAINTENANCE, KV })) {
+        for (const [name, handlers] of Object.entries(SERVICES)) {
             const { service } = services.etcdserverpb[name as "Cluster" | "Maintenance" | "KV"];
             server.addService(service, this.implementation(host, daemon, handlers));
         }
@@ -91,6 +95,28 @@ export class EtcdServers {
         return Object.fromEntries(Object.entries(handlers).map(([name, handle]) => [name, unary(handle)]));
     }
 
+    /** Messages still pass through protobuf, which adds defaults and converts numbers and enums. */
+    private async answerInMemory(
+        host: SimHost,
+        daemon: ControllerDaemon,
+        { service, method, request }: Call,
+    ): Promise<Result> {
+        const methods = Object.values(definition()[`etcdserverpb.${service}`] as ServiceDefinition);
+        const [codec, handle] = [
+            methods.find(({ originalName }) => originalName === method),
+            SERVICES[service]?.[method],
+        ];
+        if (codec === undefined || handle === undefined) return { code: UNIMPLEMENTED, details: method };
+        try {
+            const decoded = codec.requestDeserialize(codec.requestSerialize(request)) as Message;
+            const response = await this.answer(host, daemon, handle, decoded);
+            return { response: codec.responseDeserialize(codec.responseSerialize(response)) };
+        } catch (error) {
+            if (error instanceof EtcdError) return { code: error.code, details: error.message };
+            return { code: UNKNOWN, details: this.broken(error as Error).message };
+        }
+    }
+
     /** A hung etcd takes the call and never answers. */
     private async answer(host: SimHost, daemon: ControllerDaemon, handle: Handler, request: Message): Promise<Message> {
         if (host.etcdHung) await new Promise(() => undefined);
@@ -103,6 +129,14 @@ export class EtcdServers {
         this.world().events.add("problem", `the simulated etcd failed: ${error.stack}`);
         return error;
     }
+}
+
+function relay(stream: Duplex, port: number): void {
+    const socket = connect(port, "127.0.0.1").setNoDelay(true);
+    socket.on("error", () => stream.destroy());
+    socket.on("close", () => stream.destroy());
+    stream.on("close", () => socket.destroy());
+    stream.pipe(socket).pipe(stream);
 }
 
 interface EtcdServices {
@@ -193,6 +227,12 @@ const KV: Readonly<Record<string, Handler>> = {
             return { succeeded };
         });
     },
+};
+
+const SERVICES: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
+    Cluster: CLUSTER,
+    Maintenance: MAINTENANCE,
+    KV,
 };
 
 async function voterCommits({ cluster, member }: Seat): Promise<void> {

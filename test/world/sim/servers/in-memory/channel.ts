@@ -1,12 +1,14 @@
 import { Duplex } from "node:stream";
 import type { Sshd } from "../sshd";
+import type { HttpsService } from "./http";
 import type { Carrier, Link } from "./link";
 
 /** One end of an SSH channel. It ends and closes like ssh2's (lib/Channel.js), and can carry another SSH connection. */
 export class MemoryChannel extends Duplex implements Carrier {
     readonly peer: MemoryChannel;
-    /** The SSH server that has accepted this end. */
+    /** The server that has accepted this end. */
     sshd: Sshd | undefined;
+    https: HttpsService | undefined;
     private readonly nested = new Set<MemoryChannel>();
     private errors: Duplex | undefined;
     private outgoing: "open" | "eof" | "closed" = "open";

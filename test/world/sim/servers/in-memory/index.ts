@@ -1,28 +1,48 @@
-/** SSH without the wire: a provider in this process reaches the simulated hosts without key exchange, packets or sockets. */
+/**
+ * A provider in this process can reach its simulation without SSH, TLS, HTTP and gRPC, which take most of a scene's CPU time. Only the
+ * libraries are replaced: the provider's adapters and the simulated servers are the same, and keys and certificates are still checked.
+ */
+import http from "node:http";
 import net from "node:net";
+import tls from "node:tls";
+import { ConnectionPool } from "etcd3/lib/connection-pool";
 import ssh2 from "ssh2";
-import { MemorySocket } from "./channel";
-import { MemoryClient } from "./client";
-import { Link } from "./link";
+import { Bastion } from "../bastion";
+import { POOL_METHODS } from "./etcd";
+import { startRequest } from "./http";
+import { MemoryClient } from "./ssh";
+import { connectTls, createContext } from "./tls";
 
-/** The bastions of this process, by the loopback port on which they listen. */
-export const bastions = new Map<number, (socket: MemorySocket) => void>();
+export type Transport = "wire" | "memory";
 
 const { connect } = net;
-const { Client } = ssh2;
 
-export type SshTransport = "wire" | "memory";
+const REPLACEMENTS = [
+    replacement(net, { connect: connectToBastion }),
+    replacement(ssh2, { Client: MemoryClient }),
+    replacement(tls, { connect: connectTls, createSecureContext: createContext }),
+    replacement(http, { request: startRequest }),
+    replacement(ConnectionPool.prototype, POOL_METHODS),
+];
 
-/** Applies to the connections that this process opens to its own bastions from now on. The default is `wire`. */
-export function useSshTransport(transport: SshTransport): void {
-    Object.assign(net, { connect: transport === "wire" ? connect : connectInMemory });
-    Object.assign(ssh2, { Client: transport === "wire" ? Client : MemoryClient });
+/** Call it while no connection is open. A process starts on the wire, and stays there if `TEST_TRANSPORT` is `wire`. */
+export function useTransport(transport: Transport): void {
+    if (process.env["TEST_TRANSPORT"] === "wire") return;
+    for (const one of REPLACEMENTS) Object.assign(one.target, one[transport]);
 }
 
-function connectInMemory(options: net.TcpNetConnectOpts, ...rest: []): net.Socket | MemorySocket {
-    const accept = options.host === "127.0.0.1" ? bastions.get(options.port) : undefined;
-    if (accept === undefined) return connect(options, ...rest);
-    const socket = new MemorySocket(new Link());
-    accept(socket);
-    return socket;
+function replacement<T extends object>(
+    target: T,
+    memory: Partial<Record<keyof T, unknown>>,
+): Record<Transport | "target", object> {
+    return {
+        target,
+        memory,
+        wire: Object.fromEntries(Object.keys(memory).map((key) => [key, target[key as keyof T]])),
+    };
+}
+
+function connectToBastion(options: net.TcpNetConnectOpts, ...rest: []): object {
+    const bastion = options.host === "127.0.0.1" ? Bastion.byPort.get(options.port) : undefined;
+    return bastion?.connectInMemory() ?? connect(options, ...rest);
 }

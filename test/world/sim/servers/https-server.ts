@@ -1,0 +1,57 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { createServer, type Server } from "node:https";
+import type { Duplex } from "node:stream";
+import { text } from "node:stream/consumers";
+import type { TLSSocket } from "node:tls";
+import { gzipSync } from "node:zlib";
+import { MemoryChannel } from "./in-memory/channel";
+import type { HttpsService } from "./in-memory/http";
+import { peek } from "./peek";
+
+/** kube-apiserver compresses responses of this size if the client accepts it (`APIResponseCompression`). */
+const PACKED_FROM = 128 * 1024;
+
+/** Serves the connections that it is handed, on the wire or in memory. */
+export class HttpsServer {
+    private readonly channels = new Set<MemoryChannel>();
+    private server: Server | undefined;
+
+    constructor(private readonly service: HttpsService) {}
+
+    accept(stream: Duplex): void {
+        if (!(stream instanceof MemoryChannel)) return this.acceptWire(stream);
+        this.channels.add(stream.once("close", () => this.channels.delete(stream)));
+        stream.https = this.service;
+        peek(stream, () => this.acceptWire(stream));
+    }
+
+    closeAllConnections(): void {
+        this.server?.closeAllConnections();
+        for (const channel of this.channels) channel.destroy();
+    }
+
+    private acceptWire(stream: Duplex): void {
+        const options = { ...this.service.identity, requestCert: true, rejectUnauthorized: false };
+        this.server ??= createServer(options, (request, response) => {
+            this.answer(request, response).catch(() => request.socket.destroy());
+        }).on("tlsClientError", () => undefined);
+        this.server.emit("connection", stream);
+    }
+
+    private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+        const { method = "GET", url = "/", headers, socket } = request;
+        const isAuthorized = (socket as TLSSocket).authorized;
+        const answer = await this.service.answer({
+            method,
+            url,
+            isAuthorized,
+            contentType: headers["content-type"],
+            body: await text(request),
+        });
+        if (answer === undefined) return void socket.destroy();
+        const { status, body } = answer;
+        const isPacked = body.length >= PACKED_FROM && headers["accept-encoding"] === "gzip";
+        response.writeHead(status, { ...answer.headers, ...(isPacked && { "content-encoding": "gzip" }) });
+        response.end(isPacked ? gzipSync(body, { level: 1 }) : body);
+    }
+}

@@ -1,0 +1,41 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
+
+/** One side of mutual TLS, in PEM: the CA that it trusts, and its own certificate and key. */
+export interface Identity {
+    readonly ca: string;
+    readonly cert: string;
+    readonly key: string;
+}
+
+/** OpenSSL ignores virtual time. */
+const realNow = Date.now;
+
+export function trustEachOther(client: Identity, server: Identity): boolean {
+    return isTrusted(client.cert, client.key, server.ca) && isTrusted(server.cert, server.key, client.ca);
+}
+
+export const parseCertificate = memoized((pem: string) => new X509Certificate(pem));
+
+function isTrusted(cert: string, key: string, ca: string): boolean {
+    try {
+        const { validFrom, validTo } = parseCertificate(cert);
+        return isIssued(cert, key, ca) && Date.parse(validFrom) <= realNow() && realNow() <= Date.parse(validTo);
+    } catch {
+        return false;
+    }
+}
+
+const isIssued = memoized((cert: string, key: string, ca: string) => {
+    const leaf = parseCertificate(cert);
+    return leaf.verify(parseCertificate(ca).publicKey) && leaf.checkPrivateKey(createPrivateKey(key));
+});
+
+export function memoized<A extends readonly string[], R>(compute: (...args: A) => R): (...args: A) => R {
+    const results = new Map<string, R>();
+    return (...args) => {
+        const key = args.join("\0");
+        const result = results.get(key) ?? compute(...args);
+        results.set(key, result);
+        return result;
+    };
+}

@@ -1,0 +1,108 @@
+/** etcd calls as one line each, without gRPC and TLS. They still pass through the provider's tunnel. */
+import { connect, type Socket } from "node:net";
+import { createInterface } from "node:readline";
+import type { Duplex } from "node:stream";
+import { deserialize, serialize } from "node:v8";
+import { type CallOptions, status } from "@grpc/grpc-js";
+import { castGrpcError, ClientClosedError, type IOptions, isRecoverableError } from "etcd3";
+import { type Identity, trustEachOther } from "./certificates";
+
+export interface Call {
+    readonly service: string;
+    readonly method: string;
+    readonly request: object;
+}
+
+export type Result = { readonly response: object } | { readonly code: number; readonly details: string };
+
+type Numbered<T> = T & { readonly id: number };
+
+/** The parts of etcd3's `ConnectionPool` that the methods below use. */
+interface Pool {
+    readonly options: { readonly hosts: string; readonly credentials: Required<NonNullable<IOptions["credentials"]>> };
+    readonly callOptionsFactory: () => CallOptions;
+}
+
+const connections = new WeakMap<Pool, Connection | "closed">();
+
+/** Replaces methods of etcd3's `ConnectionPool`, which also reconnects after a recoverable error. */
+export const POOL_METHODS = {
+    async exec(this: Pool, service: string, method: string, request: object, options?: CallOptions): Promise<object> {
+        const known = connections.get(this);
+        if (known === "closed") throw new ClientClosedError(service);
+        const connection = known?.isRetired === false ? known : new Connection(this.options);
+        connections.set(this, connection);
+        const { deadline } = { ...this.callOptionsFactory(), ...options };
+        const result = await connection.call({ service, method, request }, Number(deadline) - Date.now());
+        if ("response" in result) return result.response;
+        const message = `${result.code} ${status[result.code]}: ${result.details}`;
+        const error = castGrpcError(Object.assign(new Error(message), result));
+        if (isRecoverableError(error)) connection.retire();
+        throw error;
+    },
+
+    close(this: Pool): void {
+        const known = connections.get(this);
+        if (known !== "closed") known?.retire();
+        connections.set(this, "closed");
+    },
+};
+
+class Connection {
+    isRetired = false;
+    private readonly socket: Socket;
+    private readonly pending = new Map<number, (result: Result) => void>();
+    private calls = 0;
+
+    constructor({ hosts, credentials: { rootCertificate, certChain, privateKey } }: Pool["options"]) {
+        this.socket = connect(Number(new URL(hosts).port), "127.0.0.1").setNoDelay(true);
+        this.socket.on("error", () => undefined);
+        this.socket.once("close", () => {
+            this.isRetired = true;
+            for (const done of this.pending.values()) done({ code: status.UNAVAILABLE, details: "Connection dropped" });
+        });
+        write(this.socket, { ca: String(rootCertificate), cert: String(certChain), key: String(privateKey) });
+        read(this.socket, (result: Numbered<Result>) => this.pending.get(result.id)?.(result));
+    }
+
+    call(call: Call, timeout: number): Promise<Result> {
+        const id = (this.calls += 1);
+        return new Promise((resolve) => {
+            const done = (result: Result): void => {
+                clearTimeout(timer);
+                this.pending.delete(id);
+                if (this.isRetired) this.retire();
+                resolve(result);
+            };
+            const timer = setTimeout(done, timeout, { code: status.DEADLINE_EXCEEDED, details: "Deadline exceeded" });
+            this.pending.set(id, done);
+            write(this.socket, { id, ...call });
+        });
+    }
+
+    /** Pending calls may finish. */
+    retire(): void {
+        this.isRetired = true;
+        if (this.pending.size === 0) this.socket.destroy();
+    }
+}
+
+/** The first message is the client's identity. */
+export function serveCalls(stream: Duplex, server: Identity, answer: (call: Call) => Promise<Result>): void {
+    let isTrusted = false;
+    read(stream, (message: Identity | Numbered<Call>) => {
+        if (!("id" in message)) isTrusted = trustEachOther(message, server);
+        else if (!isTrusted) stream.destroy();
+        else void answer(message).then((result) => write(stream, { id: message.id, ...result }));
+    });
+}
+
+function write(stream: Duplex, message: object): void {
+    if (stream.writable) stream.write(`${serialize(message).toString("base64")}\n`);
+}
+
+function read(input: Duplex, receive: (message: never) => void): void {
+    createInterface({ input })
+        .on("line", (line) => receive(deserialize(Buffer.from(line, "base64")) as never))
+        .on("error", () => undefined);
+}

@@ -1,0 +1,148 @@
+import { EventEmitter } from "node:events";
+import http from "node:http";
+import type { Duplex } from "node:stream";
+import type { Identity } from "./certificates";
+import { MemoryTls } from "./tls";
+
+export interface HttpRequest {
+    readonly method: string;
+    readonly url: string;
+    readonly contentType: string | undefined;
+    readonly body: string;
+    readonly isAuthorized: boolean;
+}
+
+export interface HttpResponse {
+    readonly status: number;
+    readonly headers: Readonly<Record<string, string>>;
+    readonly body: string;
+}
+
+export interface HttpsService {
+    readonly identity: Identity;
+    /** Resolves to undefined if the server hangs up. */
+    readonly answer: (request: HttpRequest) => Promise<HttpResponse | undefined>;
+}
+
+/** What the provider's Kubernetes transport passes. */
+interface Options {
+    readonly agent: http.Agent & { readonly options: http.AgentOptions };
+    readonly method: string;
+    readonly path: string;
+    readonly headers: Readonly<Record<string, string>>;
+    readonly signal: AbortSignal;
+}
+
+const { request } = http;
+const pools = new WeakMap<http.Agent, Pool>();
+
+/** `http.request`. */
+export function startRequest(
+    options: http.RequestOptions,
+    ...rest: [onResponse: (response: object) => void]
+): EventEmitter {
+    const { agent } = options;
+    if (!(agent instanceof http.Agent) || agent.constructor.name !== "TunnelAgent") return request(options, ...rest);
+    const pool = pools.get(agent) ?? new Pool(agent as Options["agent"]);
+    pools.set(agent, pool);
+    return pool.isOnWire ? request(options, ...rest) : new MemoryRequest(pool, options as Options, ...rest);
+}
+
+/** An agent's keep-alive connections. */
+class Pool {
+    isOnWire = false;
+    private readonly open = new Set<MemoryTls>();
+    private readonly idle = new Map<MemoryTls, NodeJS.Timeout>();
+
+    constructor(private readonly agent: Options["agent"]) {
+        const destroy = agent.destroy.bind(agent);
+        agent.destroy = () => {
+            destroy();
+            for (const socket of this.open) socket.destroy();
+        };
+    }
+
+    takeIdle(): MemoryTls | undefined {
+        const socket = [...this.idle.keys()].findLast(({ destroyed }) => !destroyed);
+        if (socket !== undefined) this.endIdle(socket);
+        return socket;
+    }
+
+    release(socket: MemoryTls): void {
+        this.idle.set(socket, setTimeout(() => socket.destroy(), this.agent.options.timeout).unref());
+    }
+
+    dial(done: (socket: MemoryTls | Duplex) => void, fail: (error: Error) => void): void {
+        this.agent.createConnection({}, (error, socket: MemoryTls | Duplex) => {
+            if (error) return fail(error);
+            if (socket instanceof MemoryTls) {
+                this.open.add(socket);
+                socket.once("close", () => {
+                    this.open.delete(socket);
+                    this.endIdle(socket);
+                });
+            } else this.isOnWire = true;
+            done(socket);
+        });
+    }
+
+    private endIdle(socket: MemoryTls): void {
+        clearTimeout(this.idle.get(socket));
+        this.idle.delete(socket);
+    }
+}
+
+class MemoryRequest extends EventEmitter {
+    reusedSocket = false;
+
+    constructor(
+        private readonly pool: Pool,
+        private readonly options: Options,
+        private readonly onResponse: (response: object) => void,
+    ) {
+        super();
+    }
+
+    end(content?: Buffer): void {
+        const idle = this.pool.takeIdle();
+        this.reusedSocket = idle !== undefined;
+        if (idle !== undefined) return this.exchange(idle, content);
+        this.pool.dial((socket) => {
+            if (socket instanceof MemoryTls) return this.exchange(socket, content);
+            const options = { ...this.options, agent: undefined, createConnection: () => socket };
+            request(options, this.onResponse).on("error", this.fail).end(content);
+        }, this.fail);
+    }
+
+    private exchange(socket: MemoryTls, content: Buffer | undefined): void {
+        const { method, path: url, headers, signal } = this.options;
+        const { channel, service } = socket;
+        const abort = (): void => socket.destroy();
+        socket.once("close", this.fail);
+        if (signal.aborted) return abort();
+        signal.addEventListener("abort", abort);
+        const receive = ({ status: statusCode, headers, body }: HttpResponse): void => {
+            if (socket.destroyed) return;
+            signal.removeEventListener("abort", abort);
+            this.pool.release(socket.off("close", this.fail));
+            // The transport only iterates over the body, so an array serves as its stream.
+            this.onResponse(Object.assign([body], { statusCode, headers }));
+        };
+        const contentType = headers["Content-Type"] ?? headers["content-type"];
+        const serve = async (): Promise<void> => {
+            if (!channel.peer.writable) return;
+            const response = await service.answer({
+                method,
+                url,
+                contentType,
+                body: String(content ?? ""),
+                isAuthorized: true,
+            });
+            if (response === undefined) channel.peer.destroy();
+            else channel.peer.send(() => receive(response));
+        };
+        channel.send(() => void serve());
+    }
+
+    private readonly fail = (error = new Error("socket hang up")): void => void this.emit("error", error);
+}

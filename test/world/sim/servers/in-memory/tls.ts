@@ -1,0 +1,61 @@
+import { EventEmitter } from "node:events";
+import tls from "node:tls";
+import { type Identity, memoized, parseCertificate, trustEachOther } from "./certificates";
+import { MemoryChannel } from "./channel";
+import type { HttpsService } from "./http";
+
+const { connect, createSecureContext } = tls;
+const identities = new WeakMap<tls.SecureContext, Identity>();
+
+/** Takes the place of a TLS socket whose handshake would succeed. */
+export class MemoryTls extends EventEmitter {
+    destroyed = false;
+
+    constructor(
+        readonly channel: MemoryChannel,
+        readonly service: HttpsService,
+    ) {
+        super();
+        channel.resume().once("close", () => this.destroy());
+        channel.send(() => channel.peer.send(() => this.emit("secureConnect")));
+    }
+
+    getPeerCertificate(): Pick<tls.PeerCertificate, "fingerprint256"> {
+        return parseCertificate(this.service.identity.cert);
+    }
+
+    destroy(error?: Error): void {
+        if (this.destroyed) return;
+        this.destroyed = true;
+        this.channel.destroy();
+        process.nextTick(() => this.emit("close", error));
+    }
+}
+
+/** `tls.connect`. A handshake that might fail is left to OpenSSL, so that its errors are the real ones. */
+export function connectTls(options: tls.ConnectionOptions, ...rest: []): tls.TLSSocket | MemoryTls {
+    const { socket, secureContext, rejectUnauthorized, servername = "" } = options;
+    if (!(socket instanceof MemoryChannel) || socket.peer.https === undefined) return connect(options, ...rest);
+    const [client, server] = [secureContext && identities.get(secureContext), socket.peer.https.identity];
+    const succeeds = client
+        ? trustEachOther(client, server) && parseCertificate(server.cert).checkHost(servername) !== undefined
+        : rejectUnauthorized === false;
+    return succeeds ? new MemoryTls(socket, socket.peer.https) : connect(options, ...rest);
+}
+
+/** `tls.createSecureContext`, once for each client identity. */
+export function createContext(options: tls.SecureContextOptions = {}): tls.SecureContext {
+    const { ca, cert, key, ...others } = options;
+    const isIdentity = isPem(ca) && isPem(cert) && isPem(key) && !Object.values(others).some(Boolean);
+    return isIdentity ? contextOf(ca.toString(), cert.toString(), key.toString()) : createSecureContext(options);
+}
+
+const contextOf = memoized((ca: string, cert: string, key: string) => {
+    const context = createSecureContext({ ca, cert, key });
+    identities.set(context, { ca, cert, key });
+    return context;
+});
+
+function isPem(value: unknown): value is string | Buffer {
+    return typeof value === "string" || Buffer.isBuffer(value);
+}
