@@ -108,7 +108,7 @@ export const PLANTED: readonly Planted[] = [
         what: "controllers of other clusters count as this one's",
         caughtBy: { file: "cluster/helper", title: "two controllers belong to different clusters" },
         edits: [
-            does("cluster/agreement", "isOne", "return true;"),
+            does("cluster/agreement", "isSameCluster", "return true;"),
             does("cluster/agreement", "pinMismatch", "return undefined;"),
         ],
         in: { ...SMALL, faults: /cluster of its own/, kills: false },
@@ -189,7 +189,7 @@ export const PLANTED: readonly Planted[] = [
     { what: "the lock is not renewed", seed: 57, edits: [does("lock/held", "renewOnce", "return true;")], in: CALM },
     {
         what: "whoever slept goes on without its lock",
-        caughtBy: { file: "lock/held", title: "a process that slept through its life" },
+        caughtBy: { file: "lock/held", title: "the process was suspended past its expiry" },
         edits: [does("lock/held", "prove", "return;"), does("lock/held", "requireFresh", "return;")],
         in: { ...WITH_WORKERS, change: "remove", moments: /locked|cordoned|drained/, kills: true },
     },
