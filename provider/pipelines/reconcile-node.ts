@@ -14,7 +14,7 @@ import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
-import { awaitReturn } from "../stages/workloads/recovery";
+import { awaitReverted } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 /** Gets a node that is being adopted running, and marks it. Never resets or removes it (safety.md 13). */
@@ -26,7 +26,7 @@ export const reconcileNode = pipeline((operation: HostOperation, action: Mending
     // The revert of a replacement adopts the node that the replacement had begun to remove.
     (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
         step(returnToService, { stopped: operation, isDrained: true }),
-    markerOf(operation.hostFacts) && step(awaitReturn, false),
+    markerOf(operation.hostFacts) && awaitReverted,
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseTurn, [])],
     step(markExisting, action !== "adopt"),
 ]);

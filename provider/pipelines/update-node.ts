@@ -33,7 +33,7 @@ import { changeNode } from "./change-node";
 import { drain, stoppingK0s, whileUnavailable } from "./drain";
 import { around, on, pipeline, step, type Steps } from "./pipeline";
 import { markExisting, startsK0s } from "./reconcile-node";
-import { awaitReturn, noteWorkloads } from "../stages/workloads/recovery";
+import { awaitReturn, awaitReverted, noteWorkloads } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
@@ -70,7 +70,7 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     ];
     return [
         stops && step(checkExternalAddress, "stop"),
-        !needsProof && on(begun, [change, repair.uncordon && step(awaitReturn, false)]),
+        !needsProof && on(begun, [change, repair.uncordon && awaitReverted]),
         needsProof && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
         maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
         () => rememberRemovedId(operation, changes.previous),

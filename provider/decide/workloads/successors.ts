@@ -11,6 +11,8 @@ import { tracesOf } from "../state/dead";
 import { droppedAmong } from "../state/departing";
 import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
+import { nodeNamed } from "../../model/named";
+import { unfinishedWork } from "../../model/turn";
 
 export function planSuccession(run: DeleteInRun, cluster: ClusterFacts): Pick<Handover, "kind" | "successors"> {
     const { node, successor, isDeletedFirst } = run;
@@ -59,18 +61,26 @@ export function nodeOf(successor: Successor, nodes: readonly NodeObject[]): Node
 }
 
 /** The nodes of the stack of `owner` that the program has dropped or replaced. */
-export function leavingNodes(
-    kind: NodeKind,
-    cluster: ClusterFacts,
-    owner: string,
-    departures: Departures,
-): RecordedNode[] {
+function leavingNodes(kind: NodeKind, cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
     return droppedAmong(
         kind,
         kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []),
         owner,
         departures,
     );
+}
+
+export function leavingNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
+    return (["worker", "controller"] as const)
+        .flatMap((kind) => leavingNodes(kind, cluster, owner, departures))
+        .map(({ nodeName }) => nodeName);
+}
+
+/** Names of the program's Nodes that are in service and in no turn. Empty while a Node has yet to leave. */
+export function settledNodes(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
+    if (leavingNames(cluster, owner, departures).some((name) => nodeNamed(cluster.nodes, name))) return [];
+    const idle = cluster.nodes.filter((node) => !node.unschedulable && unfinishedWork(node).length === 0);
+    return departures.declared.flatMap((one) => nodeOf(one, idle)?.name ?? []);
 }
 
 /**

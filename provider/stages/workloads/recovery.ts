@@ -14,6 +14,7 @@ import { answer, milestone, nothingToDo, stage } from "../stage";
 import { deleteNote, readNotes, writeNote } from "./notes";
 import { isWaived, overrideCommand } from "./overrides";
 import { WorkloadReader } from "./reader";
+import { settledNodes } from "../../decide/workloads/successors";
 
 const WAITING = "waiting for workloads";
 
@@ -70,12 +71,35 @@ export async function awaitHandover(operation: Operation, note: DrainNote | unde
 export async function awaitAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
     if (handover === undefined || !runsWorkloads(operation)) return;
-    const note = (await readNotes(cluster.kube)).find((one) => one.nodeName === nodeName);
-    if (note === undefined || (handover.kind === "delete-first" && note.successor !== undefined)) return;
-    const isResumed = nodeNamed(clusterFacts.nodes, nodeName) === undefined;
-    if (handover.kind !== "destroy" && (handover.isServing || isResumed))
-        await waitForWorkloads(operation, note, finalRule(handover.kind === "replacement" && !isWaived(operation)));
-    await deleteNote(cluster.kube, note);
+    const notes = await readNotes(cluster.kube);
+    const own = notes.find((one) => one.nodeName === nodeName);
+    if (own !== undefined && (handover.kind !== "delete-first" || own.successor === undefined)) {
+        const isResumed = nodeNamed(clusterFacts.nodes, nodeName) === undefined;
+        if (handover.kind !== "destroy" && (handover.isServing || isResumed))
+            await waitForWorkloads(operation, own, finalRule(handover.kind === "replacement" && !isWaived(operation)));
+        await deleteNote(cluster.kube, own);
+    }
+    if (notes.some((one) => one !== own) && handover.kind !== "delete-first") await awaitReverted(operation);
+}
+
+/**
+ * Closes the notes of nodes whose removal was reverted. That is left to the last of their successors to leave, because an evicted pod
+ * may be stuck on one of them until then.
+ */
+export async function awaitReverted(operation: Operation): Promise<void> {
+    const {
+        cluster: { kube },
+        clusterFacts,
+        inputs,
+        departures,
+    } = operation;
+    const notes = runsWorkloads(operation) ? await readNotes(kube) : [];
+    if (notes.length === 0) return;
+    const kept = settledNodes({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
+    for (const note of notes.filter(({ nodeName }) => kept.includes(nodeName))) {
+        await waitForWorkloads(operation, note, finalRule(false));
+        await deleteNote(kube, note);
+    }
 }
 
 /**

@@ -5,7 +5,7 @@ import { shortList } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { protectsWorkloads } from "../../decide/workloads/outcomes";
 import { lacksPeers } from "../../decide/workloads/recovery";
-import { leavingNodes } from "../../decide/workloads/successors";
+import { leavingNames } from "../../decide/workloads/successors";
 import {
     describeStranded,
     isLocalTo,
@@ -80,7 +80,11 @@ export const checkVolumes = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation & Pick<HostOperation, "isDryRun">) => {
         const { cluster, handover, inputs, log, nodeName, progress } = operation;
-        const found = await findStranded(cluster.kube, nodeName, leavingNames(operation));
+        const found = await findStranded(
+            cluster.kube,
+            nodeName,
+            leavingNames(operation.clusterFacts, inputs.owner, operation.departures()),
+        );
         // The zone of a successor that has not joined is unknown.
         const stranded = found.stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
         const isGuarded = protectsWorkloads(handover) && handover.kind !== "shrink" && inputs.drain.enabled;
@@ -95,12 +99,6 @@ export const checkVolumes = stage(
 /** A dry run does not know the Nodes that have yet to join. */
 export function wouldStrand(what: string): string {
     return `a removal would strand data: ${what}; by default, a replacement is refused unless a new Node can use it`;
-}
-
-function leavingNames({ clusterFacts, inputs, departures }: Operation): string[] {
-    return (["worker", "controller"] as const)
-        .flatMap((kind) => leavingNodes(kind, clusterFacts, inputs.owner, departures()))
-        .map(({ nodeName }) => nodeName);
 }
 
 async function requirePermission(operation: Operation, { stranded, alsoOn }: Stranding): Promise<void> {

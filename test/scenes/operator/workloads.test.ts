@@ -58,6 +58,18 @@ describeScenes("the workloads of a drained node", __filename, [
             assert.deepEqual([scene.erased, scene.usable.length, web.fewest], [[], 5, 1]);
         },
     },
+    ...["w3 w2", "- w2 w3"].map((pool) => ({
+        title: `serve again after the revert of the hosts "${pool}", whose new node could not start them`,
+        start,
+        async play(scene: Scene) {
+            const web = scene.apps.add({ ...WEB, antiAffinity: true });
+            scene.sim.find("w3").missingImages.add("web");
+            assert.match(await scene.tryUp({ pools: { pool } }), /is not Ready on w3: .*Image/);
+            await scene.up();
+            assert.equal(web.serving, 2);
+            assert.doesNotMatch(scene.warnings, /Deployment/);
+        },
+    })),
     {
         title: "stop the retry of a replacement by another pool",
         start,
