@@ -127,7 +127,7 @@ describe("the page on sequences", function () {
             const made = await world.create("w1");
             world.sim.find("w1").stopService();
             const outs = await world.refresh("w1", made);
-            assertDescribed("Repairing a node", await stagesOf(async () => world.update("w1", made.id, outs)));
+            assertDescribed("Updating a node", await stagesOf(async () => world.update("w1", made.id, outs)));
         });
 
         for (const name of ["w1", "c3"]) {
@@ -140,7 +140,7 @@ describe("the page on sequences", function () {
                     taints: ["a:NoSchedule"],
                     ...(name === "c3" && { k0sConfig: { spec: { telemetry: { enabled: false } } } }),
                 };
-                assertDescribed("Reinstalling k0s", await stagesOf(async () => world.update(name, id, outs, more)));
+                assertDescribed("Updating a node", await stagesOf(async () => world.update(name, id, outs, more)));
             });
         }
 
