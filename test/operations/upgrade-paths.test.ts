@@ -115,13 +115,13 @@ describe("the hooks of an upgrade", function () {
         return seen;
     }
 
-    it("run only in an upgrade, and a failing beforeUpgrade leaves the node as it was", async () => {
+    it("run only in an upgrade, and a failing beforeUpgrade restarts nothing", async () => {
         world = await World.start([]);
         await adopt(["c1"]);
         const seen = record();
         await up(["c1"], { hooks: hooked("echo after")["hooks"] });
         await assert.rejects(up(["c1"], hooked("echo after", "exit 3")), /hooks\.beforeUpgrade\[0\] failed/);
-        assert.deepEqual([seen, states.get("c1")?.outs["drift"]], [["c1 exit 3"], []]);
+        assert.deepEqual([seen, states.get("c1")?.outs["drift"]], [["c1 exit 3"], [INTERRUPTED_UPGRADE]]);
     });
 
     for (const role of ["controller+worker", "controller"] as const) {

@@ -50,6 +50,18 @@ describe("waiting for k0s's pods on a Node", () => {
         await assert.rejects(wait(withPods(RECORDED)), /nllb-w9 is not Ready; .*ErrImageNeverPull: .*traefik/);
     });
 
+    for (const [pod, folder] of [
+        ["kube-proxy-a", "kube-system_kube-proxy-a_*"],
+        ["net/proxy-a", "net_proxy-a_*"],
+    ] as const) {
+        it(`names the log folder of the crashing pod ${pod}`, async () => {
+            const pods = withProxy({ ready: false, fault: { pod, reason: "CrashLoopBackOff", message: "" } });
+            await assert.rejects(wait(withPods(pods)), ({ message }: Error) =>
+                message.includes(`/var/log/pods/${folder}`),
+            );
+        });
+    }
+
     it("expects a controller's balancer before its mirror pod exists", async () => {
         const world = withPods(HEALTHY);
         world.files.set("/run/k0s/nllb/kubeconfig.yaml", "");

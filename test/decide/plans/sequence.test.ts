@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { type DueWork, holdsOf, sequenceOf } from "../../../provider/decide/plans/sequence";
+import { isSoundBaseline } from "../../../provider/decide/state/system-pods";
+import { changesOf } from "../../../provider/decide/tasks/changes";
+import { allPassed, CHECK } from "../../../provider/model/health";
+import type { NodeInputs } from "../../../provider/model/inputs";
+import { workerHost } from "../build";
+import { check, completeInputs } from "../../../provider/inputs/check";
+
+const repair = { drift: [], action: "nothing", uncordon: false, lookAgain: false } as const;
+const upgrade = { kind: "upgrade", from: "1", to: "2", binary: "k0s", restart: true, isFirst: false } as const;
+const maintenance = { from: "commands", completed: { done: [] } } as const;
+const file = { content: "a", mode: "0644", owner: "root", group: "root" };
+const FILE = { files: { "/etc/a": file } };
+const DROP_IN = { files: { "/etc/k0s/containerd.d/a.toml": file } };
+const SETTING = { environment: { GOGC: "80" } };
+
+/** The edit, other work, the expected changes, and what holds other nodes back. */
+const ROWS: Readonly<Record<string, [Partial<NodeInputs>, Partial<DueWork>, string, string]>> = {
+    "a label": [{ labels: { a: "b" } }, {}, "", ""],
+    "a taint": [{ taints: ["a:NoSchedule"] }, {}, "service", ""],
+    "a file": [FILE, {}, "files obsolete-files", ""],
+    "a drop-in": [DROP_IN, {}, "files:runtime obsolete-files", "restart"],
+    "a drop-in without a kubelet": [{ ...DROP_IN, role: "controller" }, {}, "files obsolete-files", ""],
+    "a file and a setting": [{ ...FILE, ...SETTING }, {}, "files service:restart obsolete-files", "restart"],
+    "a setting of a stopped node": [SETTING, { repair: { ...repair, action: "start" } }, "service:restart", ""],
+    "everything at once": [
+        { ...FILE, ...SETTING },
+        { upgrade, maintenance },
+        "version:restart commands:restart service:restart obsolete-files reboot:reboot",
+        "upgrade maintenance",
+    ],
+    "the maintenance of a broken node": [
+        {},
+        { maintenance, repair: { ...repair, action: "wait-ready" } },
+        "commands:restart reboot:reboot service",
+        "maintenance",
+    ],
+};
+
+describe("the plan of an update", () => {
+    for (const [title, [edit, work, expected, holds]] of Object.entries(ROWS)) {
+        it(`orders and rates the changes for ${title}`, () => {
+            const previous = completeInputs("worker", {});
+            const inputs = { ...previous, ...edit };
+            const changes = changesOf(inputs, workerHost("w1"), {
+                previous,
+                changed: Object.keys(edit),
+                requestsRestart: false,
+            });
+            const due = { repair, changes, upgrade: undefined, maintenance: undefined, ...work };
+            const sequence = sequenceOf(due, inputs);
+            const words = sequence.map(({ kind, disruption }) =>
+                disruption === "none" ? kind : `${kind}:${disruption}`,
+            );
+            assert.deepEqual([words.join(" "), holdsOf(due, sequence).join(" ")], [expected, holds]);
+        });
+    }
+});
+
+describe("the first worker of a pool", () => {
+    for (const [check, releases] of [
+        [CHECK.address, false],
+        ["pod:kube-proxy", false],
+        ["pod:logs/agent", true],
+    ] as const) {
+        it(`${releases ? "releases" : "does not release"} the others if ${check} failed before`, () => {
+            assert.equal(isSoundBaseline({ ...allPassed([CHECK.ready]), [check]: { status: "failing" } }), releases);
+        });
+    }
+});
