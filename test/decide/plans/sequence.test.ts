@@ -6,7 +6,7 @@ import { changesOf } from "../../../provider/decide/tasks/changes";
 import { allPassed, CHECK } from "../../../provider/model/health";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { workerHost } from "../build";
-import { check, completeInputs } from "../../../provider/inputs/check";
+import { completeInputs } from "../../../provider/inputs/check";
 
 const repair = { drift: [], action: "nothing", uncordon: false, lookAgain: false } as const;
 const upgrade = { kind: "upgrade", from: "1", to: "2", binary: "k0s", restart: true, isFirst: false } as const;
