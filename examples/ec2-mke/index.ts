@@ -1,21 +1,20 @@
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 import { MkeControlPlane } from "pulumi-mke";
-import { createBalancer, hooks } from "./balancer";
+import { attach, hooks } from "./balancer";
 
 const config = new pulumi.Config();
 // Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
 const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 };
 const zones = ["a", "b", "c"];
-const securityGroups = [config.require("securityGroup")];
-
-const balancer = createBalancer({
-    vpcId: config.require("vpc"),
-    subnets: zones.map((zone) => config.require(`subnet-${zone}`)),
-    securityGroups,
-    // 443 is MKE's dashboard and login, which its ingress serves on a NodePort.
-    ports: { 443: 33001, 6443: 6443, 8132: 8132, 9443: 9443 },
-});
+// MKE's cloud provider needs an instance profile, the cluster's tag, and Nodes that have their instances' private DNS names.
+const clusterName = config.get("clusterName");
+const cloudProvider = clusterName
+    ? {
+          iamInstanceProfile: config.require("instanceProfile"),
+          tags: { [`kubernetes.io/cluster/${clusterName}`]: "owned" },
+      }
+    : undefined;
 
 function instance(name: string, zone: string, options: pulumi.CustomResourceOptions): aws.ec2.Instance {
     const args = {
@@ -23,9 +22,10 @@ function instance(name: string, zone: string, options: pulumi.CustomResourceOpti
         instanceType: config.get("controllerType") ?? "m6i.2xlarge",
         subnetId: config.require(`subnet-${zone}`),
         keyName: config.require("keyName"),
-        vpcSecurityGroupIds: securityGroups,
+        vpcSecurityGroupIds: [config.require("securityGroup")],
         sourceDestCheck: false,
         rootBlockDevice: { volumeSize: 100 },
+        ...cloudProvider,
     };
     // EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
     const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
@@ -40,9 +40,12 @@ export const { members, drift } = new MkeControlPlane("controller", {
     machine: (name, options, zone) => {
         // A zone keeps the controller that mkectl installed until its setting is removed.
         const existing = config.get(`existing-${zone}`);
-        const host = existing ? pulumi.output(existing) : instance(name, zone, options).privateIp;
-        return { host, dependsOn: balancer.attach(name, host, options) };
+        if (existing) return { host: existing };
+        const created = instance(name, zone, options);
+        return {
+            host: created.privateIp,
+            nodeName: cloudProvider && created.privateDns,
+            dependsOn: attach(name, created, options),
+        };
     },
 });
-
-export const apiAddress = balancer.dnsName;

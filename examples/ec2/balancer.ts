@@ -1,13 +1,13 @@
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 
-/** k0s's join API. Its Kubernetes API has no health endpoint for anonymous clients. */
+/** k0s's join API. Closing it fails the health check while the Kubernetes API keeps serving. */
 const HEALTH_PORT = 9443;
 const REJECT_CHECKS = `INPUT -p tcp --dport ${HEALTH_PORT} -j REJECT --reject-with tcp-reset`;
 
-/** A controller fails its health checks before it stops, so that the balancer no longer sends it new connections. */
+/** A controller fails its health checks before it stops, and waits: the balancer may send it new connections for another 129 s. */
 export const hooks = {
-    beforeStop: [`iptables -w -C ${REJECT_CHECKS} 2>/dev/null || iptables -w -I ${REJECT_CHECKS}`, "sleep 30"],
+    beforeStop: [`iptables -w -C ${REJECT_CHECKS} 2>/dev/null || iptables -w -I ${REJECT_CHECKS}`, "sleep 130"],
     afterStart: [`if iptables -w -C ${REJECT_CHECKS} 2>/dev/null; then iptables -w -D ${REJECT_CHECKS}; fi`],
 };
 
@@ -49,7 +49,7 @@ export function createBalancer({ vpcId, ports, ...placement }: BalancerArgs): Ba
                 unhealthyThreshold: 2,
             },
             // Lets requests in flight finish during `beforeStop`.
-            targetHealthStates: [{ enableUnhealthyConnectionTermination: false }],
+            targetHealthStates: [{ enableUnhealthyConnectionTermination: false, unhealthyDrainingInterval: 300 }],
         });
         const listener = new aws.lb.Listener(`api-${listenPort}`, {
             loadBalancerArn,

@@ -26,6 +26,7 @@ declare module "@pulumi/aws" {
         class Instance extends pulumi.CustomResource {
             constructor(name: string, args: InstanceArgs, options?: pulumi.CustomResourceOptions);
             readonly privateIp: pulumi.Output<string>;
+            readonly privateDns: pulumi.Output<string>;
         }
         function getInstancesOutput(args?: {
             filters?: { name: pulumi.Input<string>; values: pulumi.Input<string>[] }[];

@@ -31,8 +31,9 @@ describe("examples", () => {
         assert.deepEqual(complaintsAbout(new Map(programs)), []);
     });
 
-    it("have the same load balancer for k0s and for MKE", () => {
-        assert.equal(textOf("ec2-mke", "balancer.ts"), textOf("ec2", "balancer.ts"));
+    it("have the same hooks for k0s and for MKE", () => {
+        const hooksOf = (name: string): unknown => textOf(name, "balancer.ts").split("\n};\n")[0];
+        assert.equal(hooksOf("ec2-mke"), hooksOf("ec2"));
     });
 
     it("are what the Python guide shows", () => {

@@ -11,7 +11,10 @@ interface Declared {
 }
 
 /** What an example declares, with one machine per component. A resource's ID and name are its type; a setting's value is its key. */
-async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Declared[]; settings: string[] }> {
+async function declaredBy(
+    example: string,
+    optional: readonly string[] = [],
+): Promise<{ of: (types: RegExp) => Declared[]; settings: string[] }> {
     const declared: Declared[] = [];
     const settings: string[] = [];
     const classOf = (type: string) =>
@@ -19,6 +22,7 @@ async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Dec
             readonly type = type;
             readonly id = type;
             readonly name = type;
+            readonly privateDns = "privateDns";
             readonly dependsOn: unknown;
             readonly machine: unknown;
 
@@ -33,7 +37,7 @@ async function declaredBy(example: string): Promise<{ of: (types: RegExp) => Dec
             }
         };
     class Config {
-        readonly get = (): undefined => undefined;
+        readonly get = (key: string): string | undefined => optional.find((one) => one === key);
         readonly getNumber = this.get;
         readonly require = (key: string): string => (settings.push(key), key);
         readonly requireSecret = this.require;
@@ -71,20 +75,35 @@ describe("the networks of the cloud examples", () => {
         });
     }
 
-    for (const [example, ports] of [
-        ["ec2", [6443, 8132, 9443]],
-        ["ec2-mke", [33001, 6443, 8132, 9443]],
-    ] as const) {
-        it(`${example} makes a controller depend on its attachment to every target group`, async () => {
-            const { of } = await declaredBy(example);
-            assert.deepEqual(
-                of(/^TargetGroup$/).map(({ args }) => [args["port"], args["preserveClientIp"]]),
-                ports.map((port) => [port, "false"]),
-            );
-            const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
-            assert.equal(dependsOn.filter(({ type }) => type === "TargetGroupAttachment").length, ports.length);
-        });
-    }
+    it("ec2 makes a controller depend on its attachment to every target group", async () => {
+        const { of } = await declaredBy("ec2");
+        assert.deepEqual(
+            of(/^TargetGroup$/).map(({ args }) => [args["port"], args["preserveClientIp"]]),
+            [6443, 8132, 9443].map((port) => [port, "false"]),
+        );
+        const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
+        assert.equal(dependsOn.filter(({ type }) => type === "TargetGroupAttachment").length, 3);
+    });
+
+    it("ec2-mke only attaches instances to the existing balancer", async () => {
+        const { of } = await declaredBy("ec2-mke");
+        const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
+        assert.deepEqual(of(/Balancer|Listener|Target/), dependsOn);
+        assert.deepEqual(
+            dependsOn.map(({ args }) => args),
+            [443, 6443, 8132, 9443].map((port) => ({ targetGroupArn: `targetGroup-${port}`, targetId: "Instance" })),
+        );
+    });
+
+    it("ec2-mke gives a controller what the cloud provider needs", async () => {
+        const { of } = await declaredBy("ec2-mke", ["clusterName"]);
+        const { iamInstanceProfile, tags } = of(/^Instance$/)[0]?.args ?? {};
+        const { nodeName } = of(/^MkeControlPlane$/)[0]?.machine as { nodeName: unknown };
+        assert.deepEqual(
+            [iamInstanceProfile, tags, nodeName],
+            ["instanceProfile", { "kubernetes.io/cluster/clusterName": "owned" }, "privateDns"],
+        );
+    });
 
     it("openstack encapsulates pod traffic, and allows it between all instances", async () => {
         const { of } = await declaredBy("openstack");

@@ -80,6 +80,8 @@ describeEngine("the examples with machines of a cloud", (start) => {
         sim.world.network.targetGroups.get(BALANCER)?.register(...old.map((name) => sim.find(name)));
         await configure(scene, "new");
         await engine.configure({
+            "mke:targetType": "ip",
+            ...Object.fromEntries([443, 6443, 8132, 9443].map((port) => [`mke:targetGroup-${port}`, "arn"])),
             "mke:clusterId": sim.cluster.id,
             ...inZones("existing", (at) => addresses[at] ?? ""),
         });

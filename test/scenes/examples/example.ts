@@ -53,13 +53,18 @@ export function projectOf(
     return async () => {
         const all = { ...modules };
         for (const name of ["network", "balancer"].filter((one) => existsSync(pathIn(example, `${one}.ts`))))
-            all[`./${name}`] = await asProgram(textOf(example, `${name}.ts`), modules)();
+            all[`./${name}`] = await asProgram(withWait(textOf(example, `${name}.ts`), 30), modules)();
         return asProgram(source, all)();
     };
 }
 
+/** The modelled balancers react to their health checks at once, so the hooks need not wait as long as on AWS. */
+function withWait(source: string, seconds: number): string {
+    return source.replace(/"sleep \d+"/, `"sleep ${seconds}"`);
+}
+
 /** The hooks with which the `ec2` example takes a controller out of its load balancer. */
-export async function balancerHooks(): Promise<Record<"beforeStop" | "afterStart", string[]>> {
-    const exported = await asProgram(textOf("ec2", "balancer.ts"), { "@pulumi/aws": {} })();
+export async function balancerHooks(waitSeconds = 30): Promise<Record<"beforeStop" | "afterStart", string[]>> {
+    const exported = await asProgram(withWait(textOf("ec2", "balancer.ts"), waitSeconds), { "@pulumi/aws": {} })();
     return (exported as { hooks: Record<"beforeStop" | "afterStart", string[]> }).hooks;
 }
