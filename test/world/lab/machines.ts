@@ -56,6 +56,11 @@ export async function bootMachine({ name, address }: Machine): Promise<void> {
     await run("bash", [join(SCRIPTS, "lab.sh"), "up", name, address]);
 }
 
+/** Gives this host another address on the machines' network, until the lab ends. */
+export async function addGatewayAddress(address: string): Promise<void> {
+    await run("ip", ["addr", "replace", `${address}/24`, "dev", process.env["LAB_BRIDGE"] ?? "mkelab0"]);
+}
+
 export async function destroyMachine({ name }: Machine): Promise<void> {
     await run("bash", [join(SCRIPTS, "lab.sh"), "down", name]);
 }

@@ -1,28 +1,46 @@
+import { get } from "node:https";
 import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
 import { type Balancer, connect, type Endpoint, startBalancer } from "./balancer";
 import { GATEWAY, type Machine } from "./machines";
 
 const PORTS = [6443, 8132, 9443];
-const HEALTH_PORT = 9443;
 
 export interface NetworkBalancer extends Balancer {
     readonly group: TargetGroup<Machine>;
 }
 
-/** The load balancer of the `ec2` example, at the lab's gateway. */
-export async function startNetworkBalancer(): Promise<NetworkBalancer> {
+/** The health check of the `ec2` example. */
+export async function acceptsJoins({ address }: Machine): Promise<boolean> {
+    const socket = await connect({ host: address, port: 9443 }).catch(() => undefined);
+    socket?.destroy();
+    return socket !== undefined;
+}
+
+/** An HTTPS health check, which has no credentials and verifies no certificate. */
+export function servesReadyz({ address }: Machine): Promise<boolean> {
+    const options = { agent: false, rejectUnauthorized: false, signal: AbortSignal.timeout(2000) };
+    return new Promise((resolve) => {
+        const request = get(`https://${address}:6443/readyz`, options, (response) =>
+            resolve(response.resume().statusCode === 200),
+        );
+        request.on("error", () => resolve(false));
+    });
+}
+
+/** One address of a network load balancer. By default, that of the `ec2` example at the lab's gateway. */
+export async function startNetworkBalancer({
+    host = GATEWAY,
+    isHealthy = acceptsJoins,
+    intervalSeconds = CHECK_INTERVAL_SECONDS,
+} = {}): Promise<NetworkBalancer> {
     const group = new TargetGroup<Machine>();
-    const check = async (target: Machine): Promise<void> => {
-        const socket = await connect({ host: target.address, port: HEALTH_PORT }).catch(() => undefined);
-        socket?.destroy();
-        group.report(target, socket !== undefined);
-    };
+    const check = async (target: Machine): Promise<void> => group.report(target, await isHealthy(target));
     const pick = (port: number): Endpoint[] => {
         const target = group.pick(undefined);
         return target === undefined ? [] : [{ host: target.address, port }];
     };
-    const listeners = await Promise.all(PORTS.map((port) => startBalancer({ host: GATEWAY, port }, () => pick(port))));
-    const timer = setInterval(() => void Promise.all(group.targets.map(check)), CHECK_INTERVAL_SECONDS * 1000);
+    const listeners = await Promise.all(PORTS.map((port) => startBalancer({ host, port }, () => pick(port))));
+    const timer = setInterval(() => void Promise.all(group.targets.map(check)), intervalSeconds * 1000);
     return {
         group,
         async close() {

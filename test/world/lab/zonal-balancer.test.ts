@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { after, before, it } from "mocha";
+import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
+import { balancerHooks } from "../../scenes/examples/example";
+import { assertCluster, eventually } from "./checks";
+import { timed } from "./default-cluster";
+import { binaryIn } from "./from-blank";
+import { describeOnOwnLab } from "./lab";
+import { addGatewayAddress, c1, c2, c3, c4, c5, CONTROLLER_FLAGS, type Machine, machineAt, on } from "./machines";
+import { acceptsJoins, type NetworkBalancer, servesReadyz, startNetworkBalancer } from "./network-balancer";
+import { Writer } from "./writer";
+
+const NAME = "api.lab.test";
+/** The balancer's addresses. Each serves the controllers at its own position in `OLD` and `NEW`. */
+const ZONES = [machineAt("a", 2), machineAt("b", 3), machineAt("c", 4)];
+const c6 = machineAt("c6", 16);
+const OLD = [c1, c2, c3] as const;
+const NEW = [c4, c5, c6] as const;
+const ALL = [...OLD, ...NEW] as const;
+
+const CHECK_SECONDS = 2;
+const DELAY_SECONDS = 4 * CHECK_SECONDS;
+const PAUSE = 300;
+const FLAGS = CONTROLLER_FLAGS.filter((flag) => !flag.startsWith("--profile"));
+
+function configWith(api: object = {}): K0sConfig {
+    return {
+        spec: {
+            api: { externalAddress: NAME, sans: ZONES.map(({ address }) => address), ...api },
+            network: { provider: "custom", kubeProxy: { disabled: true } },
+            telemetry: { enabled: false },
+        },
+    };
+}
+
+const AUTHENTICATION = "/etc/apiserver-authentication.yaml";
+const ANONYMOUS_READYZ = {
+    apiVersion: "apiserver.config.k8s.io/v1",
+    kind: "AuthenticationConfiguration",
+    anonymous: { enabled: true, conditions: [{ path: "/readyz" }] },
+};
+/** Instead of the hooks: a stopping API server fails `/readyz`, and serves requests until the balancer has noticed. */
+const GRACEFUL: Partial<MkeControlPlaneArgs> = {
+    hooks: {},
+    files: { [AUTHENTICATION]: { content: JSON.stringify(ANONYMOUS_READYZ), mode: "0644" } },
+    installFlags: [...FLAGS, `--api-server-stop-timeout=${DELAY_SECONDS + 12}s`],
+    k0sConfig: configWith({
+        extraArgs: {
+            "authentication-config": AUTHENTICATION,
+            "shutdown-delay-duration": `${DELAY_SECONDS}s`,
+            // k0s would derive it from the whole stop timeout, which includes the delay.
+            "shutdown-watch-termination-grace-period": "5s",
+        },
+    }),
+};
+
+const OPTIONS = { controllers: ALL, bootstrap: false, external: false, image: false } as const;
+
+describeOnOwnLab("controllers behind a balancer with one address per zone", OPTIONS, (lab) => {
+    const zones: NetworkBalancer[] = [];
+    let healthCheck = acceptsJoins;
+
+    /** `restarted`: a controller that gets a restart trigger. */
+    async function up(
+        controllers: readonly Machine[],
+        inputs: Partial<MkeControlPlaneArgs> = {},
+        restarted?: Machine,
+    ): Promise<void> {
+        const entries = controllers.map(
+            (one, at) =>
+                [`n${at + 1}`, { host: one.address, ...(one === restarted && { restartTriggers: [1] }) }] as const,
+        );
+        await lab().engine.up(async () => {
+            new MkeControlPlane("cp", {
+                hosts: Object.fromEntries(entries),
+                connection: lab().connection,
+                role: "controller",
+                bootstrap: true,
+                k0s: binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"),
+                k0sConfig: configWith(),
+                installFlags: FLAGS,
+                preflight: { cgroupV2: false, minDiskMiB: false },
+                timeouts: { api: 45 },
+                hooks: await balancerHooks(DELAY_SECONDS),
+                ...inputs,
+            });
+        });
+    }
+
+    function registerByZone(controllers: readonly Machine[]): void {
+        controllers.forEach((controller, at) => zones[at]?.group.register(controller));
+    }
+
+    function untilEachZoneHas(targets: number): Promise<void> {
+        return eventually(30, () => {
+            for (const { group } of zones) assert.equal(group.inState("healthy").length, targets);
+            return Promise.resolve();
+        });
+    }
+
+    /** Meanwhile, one client per zone writes over a new connection each time, without retries. */
+    async function failuresDuring(step: string, admin: Machine, action: () => Promise<void>): Promise<number> {
+        const writers = await Promise.all(ZONES.map((zone) => Writer.start(admin, () => [zone], PAUSE, false)));
+        await timed(step, action).finally(() => Promise.all(writers.map((writer) => writer.stop())));
+        for (const { written, errors } of writers) {
+            console.log(`lab: ${step}: ${JSON.stringify({ ...written, errors })}`);
+            assert.ok(written.writes > 10);
+        }
+        return writers.reduce((sum, { written }) => sum + written.failures, 0);
+    }
+
+    before("starts the balancer", async () => {
+        const isHealthy = (target: Machine): Promise<boolean> => healthCheck(target);
+        for (const { address: host } of ZONES) {
+            await addGatewayAddress(host);
+            zones.push(await startNetworkBalancer({ host, isHealthy, intervalSeconds: CHECK_SECONDS }));
+        }
+        const records = ZONES.map(({ address }) => `echo '${address} ${NAME}' >> /etc/hosts`);
+        for (const machine of ALL) await on(machine, [...records, "echo 'multi on' > /etc/host.conf"].join(" && "));
+    });
+    after("stops the balancer", () => Promise.all(zones.map((zone) => zone.close())));
+
+    it("bootstraps one controller per zone", async () => {
+        registerByZone(OLD);
+        await timed("the bootstrap", () => up(OLD));
+        // Otherwise the clients would race to create it.
+        await on(c1, "k0s kubectl create configmap written");
+        await untilEachZoneHas(1);
+    });
+
+    it("removes no controller while the successors are not registered", async () => {
+        const refused = (): Promise<void> => assert.rejects(up(NEW), /leads only to controllers that this run removes/);
+        const failures = await failuresDuring("the refused replacement", c1, refused);
+        await assertCluster({ controllers: ALL, plain: ALL });
+        assert.equal(failures, 0);
+    });
+
+    it("completes the replacement without a failed connection once they are", async () => {
+        registerByZone(NEW);
+        const failures = await failuresDuring("the replacement", c4, () => up(NEW));
+        await assertCluster({ controllers: NEW, plain: NEW, blank: OLD });
+        assert.equal(failures, 0);
+    });
+
+    it("restarts and removes a controller without hooks, if the balancer checks /readyz", async function () {
+        if (!(await on(c4, "k0s controller --help")).includes("--api-server-stop-timeout")) this.skip();
+        // A zone's only controller cannot stop unnoticed, so this needs cross-zone balancing.
+        for (const { group } of zones) group.register(...NEW.filter((one) => !group.targets.includes(one)));
+        await timed("the new settings", () => up(NEW, GRACEFUL));
+        assert.deepEqual(await Promise.all(NEW.map(servesReadyz)), [true, true, true]);
+        healthCheck = servesReadyz;
+        await untilEachZoneHas(3);
+
+        const invocation = (): Promise<string> => on(c6, "systemctl show -p InvocationID k0scontroller");
+        const first = await invocation();
+        const restart = await failuresDuring("the restart", c4, () => up(NEW, GRACEFUL, c6));
+        assert.notEqual(await invocation(), first);
+        const removal = await failuresDuring("the removal", c4, () => up([c4, c5], GRACEFUL));
+        assert.deepEqual({ restart, removal }, { restart: 0, removal: 0 });
+    });
+});
