@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { clusterProblems } from "../../../provider/decide/state/cluster-health";
-import type { ClusterFacts } from "../../../provider/model/cluster";
+import type { ClusterFacts, NodeObject } from "../../../provider/model/cluster";
 import { cluster, controlNode, etcdMember, member, memberId, node, NOW } from "../build";
 
 const nobody = { nodeNames: [], memberIds: [] };
@@ -25,6 +25,31 @@ describe("the health of a cluster", () => {
                 [false, false],
             ],
         );
+    });
+
+    describe("with an autoscaler", () => {
+        const aged = (seconds: number): Partial<NodeObject> => ({
+            createdAt: NOW - seconds * 1000,
+            readySince: NOW - seconds * 1000,
+            notReadyReason: "no network",
+        });
+        const table: readonly (readonly [string, number, Partial<NodeObject>, string?])[] = [
+            ["ignores a starting Node", 0, aged(200)],
+            ["ignores a deleted Node", 0, { deleting: true }],
+            [
+                "ignores a Node with a termination taint",
+                0,
+                { taints: [{ key: "karpenter.sh/disrupted", effect: "NoSchedule" }] },
+            ],
+            ["counts a Node that has failed to start", 1, aged(301)],
+            ["counts a young Node that has been Ready", 1, { ...aged(200), readySince: NOW - 70_000 }],
+            ["counts a young Node whose kubelet is silent", 1, { createdAt: NOW, readySince: NOW }],
+            ["counts a Node that is only cordoned", 1, { unschedulable: true }],
+            ["counts a stack's starting Node", 1, { ...aged(200), annotations: { "pulumi-mke/owner": "another" } }],
+            ["counts a starting controller", 1, aged(200), "c1"],
+        ];
+        for (const [title, count, state, name = "w1"] of table)
+            it(title, () => assert.equal(problems({ nodes: [node(name, { ready: false, ...state })] }).length, count));
     });
 
     describe("with a tolerance for NotReady workers", () => {
