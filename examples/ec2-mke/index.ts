@@ -40,7 +40,7 @@ export const { members, drift } = new MkeControlPlane("controller", {
     machine: (name, options, zone) => {
         // A zone keeps the controller that mkectl installed until its setting is removed.
         const existing = config.get(`existing-${zone}`);
-        if (existing) return { host: existing };
+        if (existing) return { host: pulumi.output(existing) };
         const created = instance(name, zone, options);
         return {
             host: created.privateIp,
