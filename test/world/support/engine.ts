@@ -19,7 +19,6 @@ import * as runtime from "@pulumi/pulumi/runtime";
 import { backendOf, environment, lastChanges, PROJECT, writtenState } from "./engine-backend";
 import { endNow, type EngineProcess, processesWith } from "./engine-processes";
 import { keyService } from "./key-service";
-import { LIGHT_SDK } from "./light-sdk";
 
 keepConnectionsApart();
 
@@ -272,7 +271,7 @@ async function createStack(
     folder: string,
     { name = "test", verbose = false, preload = [], fastStart = false }: EngineOptions,
 ): Promise<Stack> {
-    const required = fastStart ? [LIGHT_SDK, ...preload] : preload;
+    const required = fastStart ? [join(__dirname, "fast-start/preload.js"), ...preload] : preload;
     const keys = fastStart ? await keyService() : undefined;
     const workDir = join(folder, "work");
     await mkdir(workDir);
