@@ -31,6 +31,8 @@ export interface RolloutCase {
     readonly start: FleetProgram;
     /** Workers use the first controller directly, instead of a node-local load balancer. */
     readonly isUnbalanced?: true;
+    /** Uses real SSH, TLS and gRPC, at twice the CPU time. */
+    readonly isOnWire?: boolean;
     /** Sets up a load balancer, whose address is the external address and replaces node-local load balancing. */
     readonly balancer?: (sim: Simulation) => string;
     readonly play: (fleet: Fleet) => Promise<void>;

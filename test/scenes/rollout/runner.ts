@@ -1,5 +1,6 @@
 /** Child process of `rollout.test.ts`. */
 import assert from "node:assert/strict";
+import { useTransport } from "../../world/sim/servers/in-memory";
 import { serveCases } from "../../world/soak/forked";
 import { ROLLOUT_CASES } from "./cases";
 import { Fleet } from "./fleet";
@@ -8,6 +9,7 @@ process.env["PULUMI_MKE_LOG"] = "normal";
 
 serveCases((index) => {
     const { play, ...rest } = ROLLOUT_CASES[index] ?? assert.fail(`there is no case ${index}`);
+    useTransport(rest.isOnWire ? "wire" : "memory");
     return Fleet.use(index + 1, {
         ...rest,
         play(fleet) {

@@ -20,7 +20,7 @@ const [CONTROLLERS, WORKERS] = [
 ];
 const all = { timeouts: { ready: 40 } };
 
-interface Row extends Pick<RolloutCase, "title" | "start" | "isUnbalanced"> {
+interface Row extends Pick<RolloutCase, "title" | "start" | "isUnbalanced" | "isOnWire"> {
     readonly names: readonly string[];
     readonly program: (sim: Simulation, more?: Inputs) => Partial<FleetProgram>;
 }
@@ -135,9 +135,11 @@ function damageCase({ names, program, ...row }: Row, [what, damage]: [string, Da
 export const TABLE_CASES: readonly RolloutCase[] = [
     ...[...ON_WORKERS, ...ON_CONTROLLERS].map(refusedCase),
     ...Object.entries<Damage>(DAMAGES).flatMap((damage, column) => [
-        ...ON_WORKERS.map((row, at) => damageCase(row, damage, at !== 1 || column !== 0)),
+        ...ON_WORKERS.map((row, at) =>
+            damageCase({ ...row, isOnWire: column === 0 }, damage, at !== 1 || column !== 0),
+        ),
         ...ON_CONTROLLERS.filter((_, at) => at === column % ON_CONTROLLERS.length).map((row) =>
-            damageCase(row, damage, true),
+            damageCase({ ...row, isOnWire: column < ON_CONTROLLERS.length }, damage, true),
         ),
     ]),
 ];
