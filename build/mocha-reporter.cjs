@@ -7,7 +7,7 @@
 const { reporters, Runner } = require("mocha");
 const { spawnSync } = require("node:child_process");
 const { relative } = require("node:path");
-const { failOnRejections, hush } = require("./mocha-run.cjs");
+const { announceFailures, failOnRejections, hush } = require("./mocha-run.cjs");
 
 const { EVENT_RUN_BEGIN, EVENT_RUN_END, STATE_RUNNING } = Runner.constants;
 
@@ -60,7 +60,10 @@ class Summary extends reporters.Spec {
         if (!isParallel) hush(runner, print);
         super(runner, options);
         if (isParallel) watchWorkers(runner, options.files);
-        else failOnRejections(runner);
+        else {
+            failOnRejections(runner);
+            announceFailures(runner);
+        }
         runner.once(EVENT_RUN_END, () => summarize(runner.stats));
     }
 }

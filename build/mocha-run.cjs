@@ -2,6 +2,7 @@
 
 /** For the process that runs tests: the only one, or each worker. */
 const { Runner, Test } = require("mocha");
+const { relative } = require("node:path");
 
 const {
     EVENT_HOOK_BEGIN,
@@ -95,4 +96,15 @@ function failOnRejections(runner) {
     process.on("unhandledRejection", listener);
 }
 
-module.exports = { hush, failOnRejections };
+/** Mocha prints errors only when all tests have ended. .ci/queue.cjs passes these lines on at once. */
+function announceFailures(runner) {
+    if (!process.env.CI) return;
+    runner.on(EVENT_TEST_FAIL, (test, error) => {
+        const message = String(error?.message ?? error)
+            .replaceAll("\n", " | ")
+            .slice(0, 1000);
+        process.stderr.write(`FAILED ${relative(".", test.file ?? ".")}: ${test.fullTitle()}: ${message}\n`);
+    });
+}
+
+module.exports = { announceFailures, hush, failOnRejections };

@@ -6,7 +6,7 @@
  */
 const ParallelBuffered = require("mocha/lib/nodejs/reporters/parallel-buffered");
 const { SerializableEvent } = require("mocha/lib/nodejs/serializer");
-const { failOnRejections, hush } = require("./mocha-run.cjs");
+const { announceFailures, failOnRejections, hush } = require("./mocha-run.cjs");
 
 class WorkerReporter extends ParallelBuffered {
     constructor(runner, options) {
@@ -15,6 +15,7 @@ class WorkerReporter extends ParallelBuffered {
         super(runner, options);
         this.files = options.files;
         failOnRejections(runner);
+        announceFailures(runner);
     }
 
     done(failures, callback) {

@@ -11,7 +11,6 @@
  * A test is long if it repeats with more cases what another shows with a few. The last three commands together run each test
  * once; `npx mocha FILE` runs all of that file.
  */
-const { spawnSync } = require("node:child_process");
 const { existsSync, readdirSync, readFileSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { dirname, join, resolve, sep } = require("node:path");
@@ -41,13 +40,12 @@ const SMOKE = ["world/sim/life.test.js", "scenes/e2e/replacement.test.js"];
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "world/sim/shapes", "scenes/", "world/sim/"];
 
-/** Tests of docs/safety.md's promises. A slow machine skips the long tests that come last, so these run first. */
-const SAFETY = [
-    /^scenes\/(interrupted|bootstrap|restore|rollout|states)\//,
-    /^scenes\/e2e\/(gone-wrong|declared-cluster|listed-hosts|dead-machines|failed-|killed|removal|restore|upgrade)/,
-    /^operations\/(last-controller|after-end)/,
-    /^adapters\/host\/reset/,
-];
+/** Arguments of the CI jobs of files that do not run as one whole. */
+const PARTS = {
+    // Its other tests are a sample of the long ones.
+    "scenes/interrupted/killed.test.js": [`-g ${LONG}`],
+    "scenes/rollout/rollout.test.js": ["-g 'at the first node'", "-g 'at the first node' --invert"],
+};
 
 const root = dirname(__dirname);
 const tests = join(root, "dist", "test");
@@ -103,21 +101,19 @@ function hasLong(name) {
     return [...loadedBy(fileOf(name))].some((file) => sourceOf(file).mentionsLong);
 }
 
-/** The commit selects where the other files start, so that a slow machine does not always skip the same ones. */
-function safetyFirst(names) {
-    const safety = names.filter((name) => SAFETY.some((pattern) => pattern.test(name)));
-    const others = names.filter((name) => !safety.includes(name));
-    const commit = spawnSync("git", ["rev-parse", "--short=8", "HEAD"], { cwd: root, encoding: "utf8" }).stdout;
-    const start = (Number.parseInt(commit, 16) || 0) % others.length;
-    return [...safety, ...others.slice(start), ...others.slice(0, start)];
-}
-
 const options = {
     require: ["./dist/test/world/support/root-hooks.js"],
     reporter: "build/mocha-reporter.cjs",
     // Nothing here hangs by being slow: a test that takes 20 s on a busy machine must not fail on one that is five times slower.
     timeout: 180_000,
-    "enable-source-maps": true,
+    "node-option": [
+        "enable-source-maps",
+        `require=${fileOf("world/support/fast-start/preload.js")}`,
+        // Simulations create much short-lived garbage, and have few functions that are worth optimising.
+        "min-semi-space-size=32",
+        "max-semi-space-size=32",
+        "interrupt-budget=500000",
+    ],
 };
 
 /** Mocha's options for one of the sets. */
@@ -131,7 +127,7 @@ function runOf(set) {
     const names = allTests().filter({ fast: isFast, usual: isUsual, integration: isIntegration, long: hasLong }[set]);
     return {
         ...options,
-        spec: (set === "long" ? safetyFirst(names) : names).map((name) => `dist/test/${name}`),
+        spec: names.map((name) => `dist/test/${name}`),
         ...(isPicked ? {} : { grep: LONG, invert: set !== "long" }),
         parallel: true,
         // Two workers for each core, because they often wait for pauses of the provider and for simulated time; but no more
@@ -140,4 +136,10 @@ function runOf(set) {
     };
 }
 
-module.exports = { runOf };
+/** The tests of `test:integration` and `test:long`, as one job of .ci/queue.cjs per file. */
+function ciJobs() {
+    const partsOf = (name) => PARTS[name] ?? (isIntegration(name) ? [""] : hasLong(name) ? [`-g ${LONG}`] : []);
+    return allTests().flatMap((name) => partsOf(name).map((part) => `tests mocha dist/test/${name} ${part}`.trim()));
+}
+
+module.exports = { ciJobs, runOf };

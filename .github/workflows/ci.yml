@@ -9,7 +9,7 @@ permissions:
 jobs:
   all:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.ref_type == 'tag' && 180 || 90 }}
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -18,6 +18,8 @@ jobs:
         with: { go-version: stable, cache: false }
       - uses: actions/cache@v4
         with:
-          path: ~/.cache/pulumi-mke
-          key: programs-${{ runner.os }}-${{ hashFiles('test/world/lab/components.sh') }}
-      - run: sudo --preserve-env=HOME,PATH,GITHUB_REF_TYPE bash .ci/run
+          path: |
+            ~/.cache/pulumi-mke
+            ~/.pulumi/bin
+          key: programs-${{ runner.os }}-${{ hashFiles('test/world/lab/components.sh', 'test/world/tools/build-pulumi.sh') }}
+      - run: sudo --preserve-env=HOME,PATH bash .ci/run

@@ -42,8 +42,8 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],
         ["npm test", ci("tests npm test")],
-        ["npm run test:integration", ci("tests npm run test:integration")],
-        ["npm run test:long", ci("tests npm run test:long")],
+        ["npm run test:integration", ci("one npm run test:integration")],
+        ["npm run test:long", ci("one npm run test:long")],
         [
             "npx --no-install mocha dist/test/lock/lock.test.js",
             ci("npx --no-install mocha dist/test/lock/lock.test.js"),

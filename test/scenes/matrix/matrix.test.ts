@@ -12,7 +12,7 @@ it("the node matrix has 204 cells", () => {
 });
 
 describeCells(
-    "the scenario matrix over the wire",
+    "the scenario matrix",
     document.filter((cell) => !repeated.has(cell)),
 );
 describeCells("the refusals of the scenario matrix, whatever the verdict @long", [...repeated]);

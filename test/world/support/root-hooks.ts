@@ -1,14 +1,21 @@
-import { relative } from "node:path";
+import { join, relative } from "node:path";
 import type { Context } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { Simulation } from "../sim";
+import { useTransport } from "../sim/servers/in-memory";
 import { restoreServers } from "./fake-operation";
 import { newRun } from "./provider";
 import { isCi, missingInCi } from "./real-parts";
 import { root } from "./root";
 
+/** Files that repeat operations on many simulated clusters. All others use real SSH, TLS and gRPC. */
+const IN_MEMORY = [
+    /^scenes\/(matrix\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
+    /^world\/sim\/(shapes|failing-programs)\./,
+];
+
 /** Mocha runs these in every worker; hooks of a module that two files load would be those of the first file alone. */
-export const mochaHooks = { beforeAll: skipWhereTimeIsOver, afterEach: resetProcessState, afterAll: resetProcessState };
+export const mochaHooks = { beforeAll: selectTransport, afterEach: resetProcessState, afterAll: resetProcessState };
 
 /** The next simulation has other machines at the same addresses. Tests that share a simulation also share its connections and its run. */
 function resetProcessState(): void {
@@ -18,12 +25,10 @@ function resetProcessState(): void {
     newRun();
 }
 
-/** `TESTS_BEGIN_UNTIL`: seconds since 1970. Files that were not begun by then are skipped, for runs that have to come to an end. */
-function skipWhereTimeIsOver(this: Context): void {
-    if (Date.now() / 1000 <= Number(process.env["TESTS_BEGIN_UNTIL"] ?? Infinity)) return;
-    const files = new Set(this.test?.parent?.suites.flatMap(({ file }) => file ?? []));
-    for (const file of files) process.stderr.write(`skipped for lack of time: ${relative(root, file)}\n`);
-    this.skip();
+function selectTransport(this: Context): void {
+    const names = this.test?.parent?.suites.map(({ file = "" }) => relative(join(root, "dist/test"), file)) ?? [];
+    const isInMemory = names.length > 0 && names.every((name) => IN_MEMORY.some((pattern) => pattern.test(name)));
+    useTransport(isInMemory ? "memory" : "wire");
 }
 
 /** Once, in the process that starts the workers: where nothing may be skipped, a run that would skip does not begin. */

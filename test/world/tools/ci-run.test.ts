@@ -22,12 +22,16 @@ describe(".ci/run", () => {
 
     beforeEach(() => {
         folder = mkdtempSync(join(tmpdir(), "mke-ci-"));
-        for (const name of ["bin", ".ci", "test/world/lab"]) mkdirSync(join(folder, name), { recursive: true });
-        copyFileSync(join(root, ".ci", "run"), join(folder, ".ci", "run"));
+        for (const name of ["bin", ".ci", "build", "test/world/lab"])
+            mkdirSync(join(folder, name), { recursive: true });
+        for (const name of [".ci/run", ".ci/queue.cjs"]) copyFileSync(join(root, name), join(folder, name));
+        writeFileSync(join(folder, ".ci/durations"), "    1 s  echo short\n  900 s  echo long\n");
+        writeFileSync(join(folder, "build/test-sets.cjs"), 'exports.ciJobs = () => ["tests mocha a.test.js"];');
         writeFileSync(join(folder, "test/world/lab/components.sh"), "");
         for (const name of LOOKED_FOR) program(name, "exit 0");
-        program("node", 'case "$*" in *soak/run.js*) exec npm run -s soak ;; esac');
-        program("npx", "echo '1 passed, 0 failed'");
+        program("node", `case "$1" in dist/*) ;; *) exec "${process.execPath}" "$@" ;; esac`);
+        for (const name of ["npm", "npx", "mocha"])
+            program(name, `echo "${name} $*: CI=$CI"; echo '1 passed, 0 failed'`);
     });
     afterEach(() => rmSync(folder, { recursive: true }));
 
@@ -35,78 +39,73 @@ describe(".ci/run", () => {
         writeFileSync(join(folder, "bin", name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     }
 
-    function run(
-        npm: Readonly<Record<string, string>>,
-        more = {},
-    ): { readonly status: number | null; readonly lines: string[] } {
-        const commands = { "run test:integration": "echo '0 passed, 0 failed'", ...npm };
-        const cases = Object.entries(commands).map(([args, body]) => `"${args}"*) ${body} ;;`);
-        program("npm", `case "$*" in ${cases.join(" ")} esac`);
-        const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder, ...more };
-        const { status, stdout } = spawnSync("bash", [join(folder, ".ci", "run")], { env, encoding: "utf8" });
+    function run(command = "bash .ci/run", input = ""): { readonly status: number | null; readonly lines: string[] } {
+        const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder };
+        const { status, stdout } = spawnSync("sh", ["-c", command], { cwd: folder, env, input, encoding: "utf8" });
         return { status, lines: stdout.trim().split("\n") };
     }
 
-    it("sums up tests and commands in its last line, and says before it how long each phase took", () => {
-        const { status, lines } = run({
-            test: "echo 'list'; echo '900 passed, 0 failed, 7 skipped'",
-            "run test:integration": "echo '1000 passed, 0 failed'",
-            "run test:long": "echo '40 passed, 0 failed'",
-            "run test:package": "echo '22 passed, 0 failed'",
-            "run -s fuzz": "echo '11 passed, 1 failed'; exit 1",
-        });
+    const queue = (...jobs: readonly string[]) => run("node .ci/queue.cjs", jobs.join("\n"));
+
+    it("runs npm test and the other test files with CI set, and prints their durations", () => {
+        const { status, lines } = run();
         assert.equal(status, 0);
-        assert.equal(lines.at(-1), "1978 passed, 0 failed, 7 skipped");
-        assert.ok(lines.some((line) => /^reported, not counted: .* fuzz$/.test(line)));
-        assert.match(lines.at(-2) ?? "", /^ +\d+ s {2}npm run test:long$/);
-        assert.ok(lines.some((line) => / s {2}npm test$/.test(line)));
+        for (const line of [
+            /^npm test.*: CI=true$/m,
+            /^mocha a.test.js: CI=true$/m,
+            /^ +\d+ s {2}mocha a.test.js$/m,
+            /\n\d\d passed, 0 failed$/,
+        ])
+            assert.match(lines.join("\n"), line);
     });
 
-    for (const [what, npm, last] of [
-        ["a failed test", { test: "echo '9 passed, 2 failed'; exit 1" }, "25 passed, 4 failed"],
-        ["tests without a last line of theirs", { test: "echo oops" }, "16 passed, 3 failed"],
-        [
-            "tests that end badly after a good line",
-            { test: "echo '9 passed, 0 failed'; exit 1" },
-            "25 passed, 3 failed",
-        ],
-        ["a command that fails", { test: "echo '9 passed, 0 failed'", "run demo": "exit 1" }, "24 passed, 3 failed"],
-        [
-            "a finding of the checks",
-            { test: "echo '9 passed, 0 failed'", "run check": "exit 1" },
-            "24 passed, 3 failed",
-        ],
-        [
-            "a soak that finds a violation",
-            { test: "echo '9 passed, 0 failed'", "run -s soak": "exit 1" },
-            "15 passed, 12 failed",
-        ],
-        [
-            "a benchmark that crashes",
-            { test: "echo '9 passed, 0 failed'", "run bench": "exit 1" },
-            "25 passed, 3 failed",
-        ],
-    ] as const) {
-        it(`fails on ${what}`, () => {
-            const { status, lines } = run(npm);
-            assert.notEqual(status, 0);
-            assert.equal(lines.at(-1), last);
+    for (const script of ["test", "run check", "run demo", "run bench", "run -s soak"]) {
+        it(`fails if npm ${script} fails`, () => {
+            program("npm", `echo '1 passed, 0 failed'; case "$*" in "${script}"*) exit 1 ;; esac`);
+            assert.equal(run().status, 1);
         });
     }
 
-    it("lets nothing be skipped for a missing program", () => {
-        const { lines } = run({ test: 'echo "CI=$CI, LAB_BIN=$LAB_BIN"' });
-        assert.ok(lines.includes(`CI=true, LAB_BIN=${folder}/.cache/pulumi-mke/programs`), lines.join("\n"));
+    for (const [job, last, status] of [
+        ["tests echo '9 passed, 0 failed, 7 skipped'", "10 passed, 0 failed, 7 skipped", 0],
+        ["tests echo '9 passed, 2 failed'; exit 1", "10 passed, 2 failed", 1],
+        ["tests echo '9 passed, 0 failed'; exit 1", "10 passed, 1 failed", 1],
+        ["tests echo oops", "1 passed, 1 failed", 1],
+        ["one false", "1 passed, 1 failed", 1],
+        ["measure true", "1 passed, 0 failed", 0],
+        ["measure false", "1 passed, 1 failed", 1],
+        ["report true", "1 passed, 0 failed", 0],
+        ["report false", "1 passed, 0 failed", 0],
+        ["unknown true", "", 1],
+    ] as const) {
+        it(`counts the job "${job}"`, () => {
+            const result = queue(job, "one true");
+            assert.deepEqual([result.lines.at(-1), result.status], [last, status]);
+        });
+    }
+
+    it("starts the longest jobs first", () => {
+        const { lines } = queue("one echo short", "one echo new", "one echo long");
+        assert.deepEqual(
+            lines.flatMap((line) => /started .*: echo (\w+)/.exec(line)?.[1] ?? []),
+            ["long", "new", "short"],
+        );
     });
 
-    it("sets a deadline for long tests, except in a release", () => {
-        const long = { "run test:long": 'echo "deadline: ${TESTS_BEGIN_UNTIL:+set}"' };
-        assert.ok(run(long).lines.includes("deadline: set"));
-        assert.ok(run(long, { GITHUB_REF_TYPE: "tag" }).lines.includes("deadline: "));
+    it("prints a failed test while its job is running", () => {
+        const job =
+            "one echo FAILED early >&2; for _ in {1..600}; do grep -q 'early$' log && exit; sleep 0.1; done; false";
+        assert.equal(run("node .ci/queue.cjs >log", job).status, 0);
     });
 
-    it("goes no further where the build fails", () => {
-        const { status, lines } = run({ "run build": "exit 3" });
+    it("starts no job if the build fails", () => {
+        program("npm", '[ "$*" != "run build" ] || exit 3');
+        const { status, lines } = run();
         assert.deepEqual([status, lines.some((line) => line.includes("npm test"))], [3, false]);
+    });
+
+    it("fails if the test files cannot be listed", () => {
+        rmSync(join(folder, "build/test-sets.cjs"));
+        assert.equal(run().status, 1);
     });
 });

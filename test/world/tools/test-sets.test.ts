@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../support/root";
@@ -28,12 +29,10 @@ describe("the sets of tests", () => {
         assert.equal(new Set(long.spec).size, long.spec.length);
     });
 
-    it("start the long tests with those of the safety rules", () => {
-        const { spec } = runOf("build/long.mocharc.cjs");
-        const [restore, cli] = ["scenes/e2e/restore", "cli/convert"];
-        const at = (name: string): number => spec.indexOf(`dist/test/${name}.test.js`);
-        assert.match(spec[0] ?? "", /scenes\/interrupted\/killed/);
-        assert.ok(at(restore) > 0 && at(restore) < at(cli));
+    it("give CI a job for each file of the integration and long tests", () => {
+        const { ciJobs } = createRequire(__filename)(join(root, "build/test-sets.cjs")) as { ciJobs: () => string[] };
+        const files = ["integration", "long"].flatMap((set) => runOf(`build/${set}.mocharc.cjs`).spec);
+        assert.deepEqual(new Set(ciJobs().map((job) => job.split(" ")[2])), new Set(files));
     });
 
     it("hold no file that belongs to a command of its own, and each of the others once", () => {
