@@ -1,7 +1,7 @@
 /** k0s reads most files only when it starts, so a missing one goes unnoticed until the next restart (safety.md 36). */
 import type { Host } from "../../adapters/host";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import type { FileReference } from "../../adapters/k0s/references";
+import { type FileReference, referencesIn } from "../../adapters/k0s/references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
@@ -68,8 +68,13 @@ export async function requireUnused(
     );
 }
 
-/** For a refresh. This is not drift, because no update can repair it. The program's own files are drift if they are missing. */
-export async function missingFilesWarning(node: Configured, deadline: Deadline): Promise<string | undefined> {
+/** For a refresh. This is not drift, because no update can repair it. */
+export async function missingFilesWarning(
+    node: Configured & Pick<HostOperation, "cluster" | "inputs">,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    // Most clusters name no files, and their refresh needs only one command per host.
+    if (referencesIn([node.cluster.config, node.inputs.k0sConfig]).length === 0) return undefined;
     const missing = await missingFiles(node, undefined, deadline, {});
     if (missing.length === 0) return undefined;
     return `k0s.yaml refers to missing files, so k0s will fail at its next start: ${describe(missing)}. ${RESTORE}`;

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type SimEvent } from "../../world/sim";
+import { addDaemonSet } from "../../world/sim/k0s/system-pods";
 import { ran, type Scene } from "../../world/soak/scene";
 import type { SharedInputs } from "../../world/soak/scene-program";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
-import { DAMAGES } from "../rollout/harm";
+import { DAMAGES, failingPod } from "../rollout/harm";
 import { describeScenes, type SceneCase } from "./scenes";
 
 const ONE = { cp: "c1", pools: { pool: "w1" } };
@@ -88,8 +89,11 @@ describeScenes("a node's turn", __filename, [
         async play(scene) {
             const { sim } = scene;
             const server = scene.apps.add({ name: "server", kind: "StatefulSet", on: ["w1"], volume: "local" });
+            const agent = failingPod("agent");
+            addDaemonSet(sim.cluster, "agent", "identity");
+            agent.set(sim.find("w1"), false, sim);
             const followServer = (): void => {
-                ADD_ON.set(sim.find("w1"), server.serving === 0, sim);
+                agent.set(sim.find("w1"), server.serving === 0, sim);
                 if (server.serving === 0) sim.world.clock.after(5, followServer);
             };
             scene.once(isReboot, followServer);

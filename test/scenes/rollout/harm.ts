@@ -24,7 +24,7 @@ export interface Damage {
     readonly set: (host: SimHost, isBroken: boolean, sim: Simulation) => void;
 }
 
-function failingPod(name: string): Damage {
+export function failingPod(name: string): Damage {
     return {
         error: new RegExp(`${name}-\\w+ is not Ready`),
         set(host, isBroken, { cluster }) {
