@@ -112,7 +112,7 @@ export class OperatorJudge {
                 !isHeld || app.options.volume !== "hostPath",
                 `data: ${name} was erased against the budget of ${app.title}`,
             );
-            if (claimsOn(app, name).length > 0) this.lostVolumes.add(app);
+            if (claimsOn(app, name).length > 0 && program.all?.drain === undefined) this.lostVolumes.add(app);
         }
         if (strike?.setback.disables !== true || !this.isNoticeable) return;
         const successors = namesIn(program.pools?.["green"] ?? successorsOf(name)).filter((one) =>

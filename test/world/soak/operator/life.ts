@@ -23,8 +23,11 @@ interface Report extends LifeReport {
 
 export async function operatorLife({ seed, without = new Set() }: Lot, lives: Lives): Promise<LifeReport> {
     const dice = new Dice(seed, without);
-    // Applications run on workers, so their requests count twice.
-    const request = dice.pick([...REQUESTS, ...REQUESTS.filter(({ changesControllers }) => !changesControllers)]);
+    // Replacing workers has the most ways to harm an application.
+    const favoured = REQUESTS.filter(
+        ({ title, changesControllers }) => title.startsWith("replace") && !changesControllers,
+    );
+    const request = dice.pick([...REQUESTS, ...favoured, ...favoured]);
     const start = {
         cp: request.changesControllers ? "c1 c2 c3" : "c1",
         pools: { blue: dice.pick(["w1 w2", "w1 w2", "w1 w2 w3"]) },
@@ -67,7 +70,7 @@ class Operator {
         this.deployApplications();
         if (dice.act(0.2)) this.startAutoscaler();
         const afterFirstRun = dice.act(0.65) ? this.planSetback(goal) : undefined;
-        let hasSucceeded = await this.up(dice.act(afterFirstRun && !judge.strike ? 0.8 : 0.45));
+        let hasSucceeded = await this.up(dice.act(afterFirstRun && !judge.strike ? 0.8 : 0.6));
         afterFirstRun?.();
         const isHarmless =
             afterFirstRun === undefined &&
@@ -141,7 +144,7 @@ class Operator {
     /** Returns a function that calls the action off. */
     private atSomeMoment(action: (moment: string) => void): () => void {
         const [moment, matches] = this.dice.pick(Object.entries(MOMENTS));
-        const delay = this.dice.pick([0, 0.5, 3, 20]);
+        const delay = this.dice.pick([0, 0.5, 0.5, 3, 20]);
         let callOff = this.scene.once(matches, () => {
             const timer = this.scene.sim.world.clock.after(delay, () => action(`${delay} s after ${moment}`));
             callOff = () => timer.cancel();
@@ -152,14 +155,15 @@ class Operator {
     private async react(): Promise<boolean> {
         const { scene, dice, judge, start } = this;
         await scene.wait(dice.pick([10, SETTLE_SECONDS, SETTLE_SECONDS]));
-        const reaction = dice.pick(["retry", "revert", "advice"]);
+        const seesCordon = hostsOf(start).some((name) => scene.node(name)?.spec?.["unschedulable"] === true);
+        const reaction = seesCordon && dice.chance(0.5) ? "revert" : dice.pick(["retry", "revert", "advice", "advice"]);
         if (reaction === "revert" && judge.program !== start) {
             this.count("a revert");
             judge.program = start;
             await scene.refresh();
         }
         if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
-        const isOverridden = reaction === "advice" && this.exportOverrides();
+        const isOverridden = reaction === "advice" && this.followAdvice();
         const advised = this.errors.match(OVERRIDE)?.join();
         const hasSucceeded = await this.up(dice.chance(0.15));
         judge.require(
@@ -170,7 +174,13 @@ class Operator {
     }
 
     /** Returns whether the latest errors advise anything new. */
-    private exportOverrides(): boolean {
+    private followAdvice(): boolean {
+        const { program } = this.judge;
+        if (this.errors.includes("deleteLocalData") && !program.all?.drain && this.dice.chance(0.5)) {
+            this.count("drain.deleteLocalData is set");
+            this.judge.program = { ...program, all: { ...program.all, drain: { deleteLocalData: true } } };
+            return true;
+        }
         const before = JSON.stringify(this.env);
         for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
             this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
@@ -195,7 +205,7 @@ class Operator {
         await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
         for (let failures = 0; failures < 2;) {
             if (await this.up(false)) return;
-            if (!this.risksVolume() || !this.exportOverrides()) failures += 1;
+            if (!this.risksVolume() || !this.followAdvice()) failures += 1;
             if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
         }
         judge.require(false, "stuck: two runs failed after every cause was removed");
