@@ -1,5 +1,6 @@
 /** Applications and their volumes, as far as a drain affects them. */
 import type { Requirement } from "./selector";
+import type { Toleration } from "./system-pods";
 
 export interface ObjectName {
     readonly namespace: string;
@@ -24,6 +25,7 @@ export function workloadName(owner: Owner): string {
 /** A Deployment, ReplicaSet or StatefulSet. */
 export interface ScalableObject {
     readonly replicas: number;
+    readonly minReadySeconds: number;
     readonly selector: readonly Requirement[];
     readonly owner: Owner | undefined;
 }
@@ -37,6 +39,11 @@ export interface WorkloadPod extends ObjectName {
     readonly state: "ready" | "starting" | "unschedulable" | "ended";
     /** The scheduler's or the kubelet's message. Not redacted. */
     readonly problem: string | undefined;
+    /** A container has crashed or cannot be created. */
+    readonly isFailing: boolean;
+    /** When its Ready condition last changed; 0 if unknown. */
+    readonly readySince: number;
+    readonly tolerations: readonly Toleration[];
     /** Its restart policy is not `Always`, as in a Job. */
     readonly runsToCompletion: boolean;
     /** The topology keys of its `DoNotSchedule` spread constraints. */
@@ -58,6 +65,7 @@ export interface NotedWorkload extends Owner {
 export interface ObservedWorkload extends NotedWorkload {
     /** Undefined for an unknown kind; 0 if the workload was deleted. */
     readonly replicas: number | undefined;
+    readonly minReadySeconds?: number | undefined;
     readonly pods: readonly WorkloadPod[];
 }
 

@@ -17,6 +17,7 @@ import { drainInSlot, whileUnavailable } from "./drain";
 import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
 import { returnAfterFailure } from "./return-to-service";
 import { protectsWorkloads } from "../decide/workloads/outcomes";
+import { stopIfCancelled } from "../basics/cancel-scope";
 
 export interface Departure {
     /** Hooks and the record of the removal. */
@@ -46,6 +47,7 @@ export const handOver = pipeline((operation: Operation, removal: Removal, depart
     const first = [step(checkRemoval, removal, "drain"), departure.begin, enter("draining")];
     const leave = [
         [enter("stopping"), on(stops, runBeforeStop), step(checkRemoval, removal, "erase")],
+        protectsWorkloads(operation.handover) && (() => stopIfCancelled("removing the node", { isReversible: true })),
         [enter("leaving"), departure.leave, enter("left")],
     ];
     const finish = [departure.finish, awaitAfterRemoval];

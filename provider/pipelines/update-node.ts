@@ -136,7 +136,8 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
         !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
         waitForRotation,
         endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)],
-        step(awaitReturn, holds.length > 0 || context.resumes),
+        (context.drain || context.resumes || disrupts(context.sequence, "reboot")) &&
+            step(awaitReturn, maintenance?.from !== "release"),
         endsUpgrade && completeUpgrade,
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseTurn, holds),

@@ -15,6 +15,8 @@ export interface Replaced extends Pick<NodeInputs, "owner" | "host" | "role" | "
 export interface Turn extends Replaced {
     /** How many nodes of its control plane or pool may be between their removal and their successor's join. Undefined: any. */
     readonly limit: number | undefined;
+    /** It has no limit because it has no workloads left, and those with a limit wait until it can take theirs. */
+    readonly goesFirst?: boolean;
     readonly log: Log;
 }
 
@@ -37,8 +39,8 @@ export class ReplacementTurns {
     /** By resource: receives the create that ends a turn. */
     private readonly awaited = new Map<string, (create: Promise<unknown>) => void>();
     private readonly removed = new Set<string>();
-    /** By group: joins that an earlier run left unfinished. */
-    private readonly resumed = new Map<string, Promise<void>[]>();
+    /** By group: joins that an earlier run left unfinished, and turns that go first. */
+    private readonly first = new Map<string, Promise<void>[]>();
     /** By group: a host that has not joined after its predecessor was removed. */
     private readonly missing = new Map<string, string>();
 
@@ -71,7 +73,8 @@ export class ReplacementTurns {
                 removed();
                 await this.outcomeOf(turn, successor);
             };
-            this.inTurn(turn, replace).catch(failed);
+            const ended = this.inTurn(turn, replace).catch(failed);
+            if (turn.goesFirst === true) this.putFirst(turn, ended);
         });
     }
 
@@ -86,11 +89,13 @@ export class ReplacementTurns {
         this.awaited.delete(keyOf(node));
         const outcome = action();
         awaited?.(outcome);
-        if (awaited === undefined && node.clusterId !== undefined) {
-            const group = groupOf(node);
-            this.resumed.set(group, [...(this.resumed.get(group) ?? []), this.outcomeOf(node, outcome)]);
-        }
+        if (awaited === undefined && node.clusterId !== undefined) this.putFirst(node, this.outcomeOf(node, outcome));
         return outcome;
+    }
+
+    private putFirst(node: Replaced, ended: Promise<void>): void {
+        const group = groupOf(node);
+        this.first.set(group, [...(this.first.get(group) ?? []), ended]);
     }
 
     private async inTurn(turn: Turn, action: () => Promise<void>): Promise<void> {
@@ -100,7 +105,7 @@ export class ReplacementTurns {
         const admitted = async (): Promise<void> => {
             if (!(await this.allChecksPass())) throw stopped(turn, "the successor of another node could not join");
             if (limit === undefined) return action();
-            await Promise.all(this.resumed.get(group) ?? []);
+            await Promise.all(this.first.get(group) ?? []);
             const missing = this.missing.get(group);
             if (missing !== undefined) throw stopped(turn, `${missing} has not joined`);
             if (this.failures.all.length > failuresBefore)

@@ -34,13 +34,14 @@ function parseScalable(json: unknown): ScalableObject {
     const [metadata, spec] = [Fields.of(json).inner("metadata"), Fields.of(json).inner("spec")];
     return {
         replicas: metadata.time("deletionTimestamp") === undefined ? (spec.integer("replicas") ?? 1) : 0,
+        minReadySeconds: spec.integer("minReadySeconds") ?? 0,
         selector: requirementsOf(spec.inner("selector")),
         owner: ownerOf(metadata),
     };
 }
 
 export function parseWorkloadPod(json: unknown): WorkloadPod {
-    const { namespace, name, uid, phase, deleting, ready, claims = [] } = parsePod(json);
+    const { namespace, name, uid, phase, deleting, ready, claims = [], tolerations = [] } = parsePod(json);
     const pod = Fields.of(json);
     const [spec, status] = [pod.inner("spec"), pod.inner("status")];
     const nodeName = spec.text("nodeName");
@@ -49,12 +50,14 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
     const pending = scheduled?.text("reason") === "Unschedulable" ? "unschedulable" : "starting";
     const hasEnded = deleting || phase === "Succeeded" || phase === "Failed";
     return {
-        ...{ namespace, name, uid, nodeName, claims },
+        ...{ namespace, name, uid, nodeName, claims, tolerations },
         owner: ownerOf(pod.inner("metadata")),
         state: hasEnded ? "ended" : ready === true ? "ready" : pending,
         problem: fault
             ? [fault.reason, fault.message].filter(Boolean).join(": ")
             : (scheduled ?? conditionOf(status, "Ready"))?.text("message"),
+        isFailing: fault !== undefined,
+        readySince: Date.parse(conditionOf(status, "Ready")?.time("lastTransitionTime") ?? "") || 0,
         runsToCompletion: (spec.text("restartPolicy") ?? "Always") !== "Always",
         spreadKeys: spec
             .list("topologySpreadConstraints")

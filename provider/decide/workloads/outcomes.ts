@@ -2,8 +2,8 @@
 import type { Handover } from "../../model/handover";
 import type { Cause, Shortfall } from "./recovery";
 
-/** Milliseconds for which a pod may be unschedulable or absent before a wait that would only warn gives up. */
-const BRIEF_WAIT = { unschedulable: 30_000, notRecreated: 60_000 };
+/** Milliseconds for which a pod may be unschedulable, absent or bound to a deleted Node before a wait that would only warn gives up. */
+const BRIEF_WAIT = { unschedulable: 30_000, notRecreated: 60_000, podGc: 90_000 };
 
 export interface RecoveryRule {
     /** Causes that a later wait deals with, because they cannot clear before the Node is deleted. */
@@ -12,13 +12,14 @@ export interface RecoveryRule {
     readonly failsOn: readonly Cause[];
 }
 
-const ALL_FAULTS: readonly Cause[] = ["starting", "unschedulable", "spread"];
+const ALL_FAULTS: readonly Cause[] = ["starting", "unschedulable", "spread", "not-evicted"];
 
 /** `isWaived`: the user has permitted the operation to continue regardless. */
 export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): RecoveryRule {
-    if (kind === "replacement") return { defers: ["spread", "lost-volume"], failsOn: isWaived ? [] : ALL_FAULTS };
+    if (kind === "replacement")
+        return { defers: ["spread", "not-evicted", "lost-volume"], failsOn: isWaived ? [] : ALL_FAULTS };
     // k0s, for example, scales CoreDNS down once the Node is gone.
-    return { defers: ["spread", "lost-volume", "unschedulable"], failsOn: [] };
+    return { defers: ["spread", "not-evicted", "lost-volume", "unschedulable"], failsOn: [] };
 }
 
 /** `isCordoned`: an administrator's cordon outlasts the operation, so pods that need this Node stay Pending. */
@@ -41,6 +42,7 @@ export function mayProceed(
     const causes = shortfalls.map(({ cause }) => cause).filter((cause) => !defers.includes(cause));
     if (causes.some((cause) => failsOn.includes(cause))) return false;
     const patienceWith = (cause: Cause): number => {
+        if (cause === "not-evicted") return BRIEF_WAIT.podGc;
         // A database needs time to resynchronise after its claim is recreated.
         if (cause === "starting" || (cause === "lost-volume" && failsOn.length > 0)) return Infinity;
         return cause === "not-recreated" ? BRIEF_WAIT.notRecreated : BRIEF_WAIT.unschedulable;

@@ -10,8 +10,10 @@ import {
 } from "../../model/workloads";
 import { claimsOf } from "./volumes";
 
-/** Milliseconds for which another Node's note counts. After that, a lower count may have nothing to do with its drain. */
-const OTHER_NOTES_COUNT_FOR = 3_600_000;
+/** Milliseconds for which a note counts. After that, a lower count may have nothing to do with its drain. */
+const NOTE_LIFETIME = { own: 86_400_000, other: 3_600_000 };
+/** A container without a readiness probe is Ready until it crashes. */
+const MIN_READY_SECONDS = 3;
 const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
 
 /**
@@ -20,10 +22,11 @@ const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
  * - `starting`: pods are being created or started, or they are failing.
  * - `unschedulable`: the scheduler finds no Node.
  * - `spread`: a topology spread constraint counts the cordoned Node, until that Node is deleted.
+ * - `not-evicted`: the pods still run on the Node that leaves, for example because a budget has held them.
  * - `lost-volume`: the pods need volumes that the removal gives up.
  * - `not-recreated`: an owner of an unknown kind creates no pod. It may have been deleted or scaled down.
  */
-export type Cause = "starting" | "unschedulable" | "spread" | "lost-volume" | "not-recreated";
+export type Cause = "starting" | "unschedulable" | "spread" | "not-evicted" | "lost-volume" | "not-recreated";
 
 export interface Shortfall {
     readonly workload: string;
@@ -41,13 +44,36 @@ export function isAwaited({ state, owner, runsToCompletion }: WorkloadPod): bool
     return state === "ready" && owner !== undefined && owner.kind !== "Job" && !runsToCompletion;
 }
 
-/** A count never drops because of our own drains: an earlier attempt on this Node, or a recent one on another Node. */
+/** Treats a pod that has only just become Ready as still starting. `except`: UIDs of pods. */
+export function withSettledPods(
+    workload: ObservedWorkload,
+    now: number,
+    except?: ReadonlySet<string>,
+): ObservedWorkload {
+    const required = Math.max(MIN_READY_SECONDS, workload.minReadySeconds ?? 0) * 1000;
+    const isNew = ({ uid, state, readySince }: WorkloadPod): boolean =>
+        except?.has(uid) !== true && state === "ready" && Math.abs(now - readySince) < required;
+    const problem = "it has only just passed its readiness check";
+    return {
+        ...workload,
+        pods: workload.pods.map((pod) => (isNew(pod) ? { ...pod, state: "starting", problem } : pod)),
+    };
+}
+
+/**
+ * A count never drops because of an earlier attempt on this Node, or a recent drain of another Node. `isCordoned`: the Node has not
+ * returned to service since, so its note does not expire.
+ */
 export function workloadsToNote(
     { nodeName, writtenAt, workloads }: Pick<DrainNote, "nodeName" | "writtenAt" | "workloads">,
     notes: readonly DrainNote[],
+    isCordoned = false,
 ): NotedWorkload[] {
-    const own = [...notes.filter((note) => note.nodeName === nodeName).flatMap((note) => note.workloads), ...workloads];
-    const recent = notes.filter((note) => writtenAt - note.writtenAt < OTHER_NOTES_COUNT_FOR);
+    const earlier = notes.find(
+        (note) => note.nodeName === nodeName && (isCordoned || writtenAt - note.writtenAt < NOTE_LIFETIME.own),
+    );
+    const own = [...(earlier?.workloads ?? []), ...workloads];
+    const recent = notes.filter((note) => writtenAt - note.writtenAt < NOTE_LIFETIME.other);
     const counts = [...own, ...recent.flatMap((note) => note.workloads)];
     return [...new Map(own.map((one) => [workloadName(one), one]))].map(([name, workload]) => ({
         ...workload,
@@ -57,18 +83,22 @@ export function workloadsToNote(
 
 export interface Drained extends Pick<DrainNote, "nodeName" | "lostClaims"> {
     readonly nodes: readonly NodeObject[];
+    /** The Node is being removed, so its pods do not count. */
+    readonly isLeaving?: boolean;
 }
 
 /** Undefined if the workload has as many Ready pods as before, or as many as it wants now. */
 export function shortfallOf(workload: ObservedWorkload, drained: Drained): Shortfall | undefined {
     const needed = Math.min(workload.ready, workload.replicas ?? Infinity);
-    const ready = readyPods(workload).length;
+    const ready = readyPods(workload).filter((pod) => !isLeftBehind(pod, drained)).length;
     if (ready >= needed) return undefined;
-    const waiting = workload.pods.filter(({ state }) => state === "starting" || state === "unschedulable");
+    const waiting = workload.pods.filter(
+        (pod) => pod.state === "starting" || pod.state === "unschedulable" || isLeftBehind(pod, drained),
+    );
     const withCause = (...causes: Cause[]): WorkloadPod[] =>
         causes.flatMap((cause) => waiting.filter((pod) => causeOf(pod, drained) === cause));
     // If the expected causes explain the whole gap, the other pods were not Ready before the drain either.
-    const expected = withCause("spread", "lost-volume");
+    const expected = withCause("spread", "not-evicted", "lost-volume");
     const [pod] =
         ready + expected.length >= needed ? expected : [...withCause("starting", "unschedulable"), ...expected];
     const name = workloadName(workload);
@@ -80,7 +110,12 @@ export function shortfallOf(workload: ObservedWorkload, drained: Drained): Short
     };
 }
 
+function isLeftBehind(pod: WorkloadPod, { nodeName, isLeaving }: Drained): boolean {
+    return isLeaving === true && pod.nodeName === nodeName;
+}
+
 function causeOf(pod: WorkloadPod, drained: Drained): Cause {
+    if (isLeftBehind(pod, drained)) return "not-evicted";
     if (pod.state !== "unschedulable") return "starting";
     if (claimsOf(pod).some((claim) => drained.lostClaims.includes(claim))) return "lost-volume";
     const isSpread = SPREAD.test(pod.problem ?? "") && pod.spreadKeys.some((key) => isLastInDomain(key, drained));
@@ -94,26 +129,51 @@ function isLastInDomain(key: string, { nodeName, nodes }: Drained): boolean {
     return domain !== undefined && !nodes.some(remains);
 }
 
-function describePod({ name, nodeName, problem }: WorkloadPod): string {
-    const state = nodeName === undefined ? "is Pending" : `is not Ready on ${nodeName}`;
+function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): string {
+    const state =
+        nodeName === undefined ? "is Pending" : `is ${phase === "starting" ? "not Ready" : "still"} on ${nodeName}`;
     return `${name} ${state}${problem === undefined ? "" : `: ${problem}`}`;
 }
 
 /**
  * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two workers has
- * rebooted, both replicas run on the second. Undefined if no other replica is on its way.
+ * rebooted, both replicas run on the second. Undefined if no other replica is on its way. `needsRoom`: in a replacement, the others
+ * must find a Node first.
  */
-export function lastServingPod(workload: ObservedWorkload, evicting: ReadonlySet<string>): WorkloadPod | undefined {
+export function lastServingPod(
+    workload: ObservedWorkload,
+    evicting: ReadonlySet<string>,
+    drained: Drained & { readonly needsRoom: boolean },
+): WorkloadPod | undefined {
     // A StatefulSet recreates a pod only while those with lower ordinals are Ready.
     const ready = readyPods(workload).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-    const has = (wanted: WorkloadPod["state"]): boolean => workload.pods.some(({ state }) => state === wanted);
-    const isStuck = ready.length === 1 && has("unschedulable") && !has("starting");
-    const isReplicated = Math.min(workload.ready, workload.replicas ?? Infinity) > 1;
-    return isReplicated && !isStuck && ready.every(({ uid }) => evicting.has(uid)) ? ready[0] : undefined;
+    if (!ready.every(({ uid }) => evicting.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
+    const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evicting.has(uid));
+    // Its peer was down before this drain, perhaps on a dead node that this run replaces.
+    if (workload.ready < 2) {
+        const isRecreated =
+            workload.replicas !== undefined &&
+            workload.pods.every(({ state }) => state === "ready" || state === "ended");
+        return isRecreated || starting.some(({ isFailing }) => !isFailing) ? ready[0] : undefined;
+    }
+    const isBlocked = (pod: WorkloadPod): boolean =>
+        pod.state === "unschedulable" && !(drained.needsRoom && causeOf(pod, drained) === "unschedulable");
+    return ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked) ? undefined : ready[0];
 }
 
-/** True if a replica outside the Node is missing or not Ready. */
-export function lacksPeers({ pods, replicas }: ObservedWorkload, nodeName: string): boolean {
-    const live = pods.filter(({ state }) => state !== "ended");
-    return live.filter((pod) => pod.nodeName === nodeName || pod.state === "ready").length < (replicas ?? live.length);
+/** Replicas that share a ReadWriteOnce volume can only move together. */
+export function sharesClaim({ pods }: ObservedWorkload): boolean {
+    const claims = pods.flatMap(claimsOf);
+    return new Set(claims).size < claims.length;
+}
+
+/** True if there are replicas besides those that lose their volumes, and all of them are Ready. */
+export function hasCompletePeers({ pods, replicas }: ObservedWorkload, lostClaims: readonly string[]): boolean {
+    const peers = pods.filter((pod) => !claimsOf(pod).some((claim) => lostClaims.includes(claim)));
+    const ready = readyPods({ pods: peers }).length;
+    const expected =
+        replicas === undefined
+            ? peers.filter(({ state }) => state !== "ended").length
+            : replicas - (pods.length - peers.length);
+    return ready > 0 && ready >= expected;
 }

@@ -84,8 +84,8 @@ export function settledNodes(cluster: ClusterFacts, owner: string, departures: D
 }
 
 /**
- * The dropped nodes that a joining node succeeds: those of its own pool, or else those of any pool. A node that only replaces its own
- * predecessor succeeds no other pool, so a new image for one pool does not make the deletion of another a replacement.
+ * The dropped nodes that a joining node succeeds: those of its own pool, or those of any pool if it is the first node of a new one. So
+ * neither a new image nor a further node for one pool makes the deletion of another a replacement.
  */
 export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, departures: Departures): RecordedNode[] {
     const { kind, owner, component, isReplacement } = joining;
@@ -93,7 +93,9 @@ export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, depart
         (node) => !departures.declared.some((one) => one.kind === kind && isResource(one, node.owner)),
     );
     const ownPool = dropped.filter((node) => component !== undefined && keyIn(component, node) !== undefined);
-    return ownPool.length > 0 || isReplacement === true ? ownPool : dropped;
+    const siblings = departures.declared.filter((one) => component !== undefined && one.component === component);
+    const isOldPool = siblings.some((one) => nodeOf({ ...one, machineId: undefined }, cluster.nodes));
+    return ownPool.length > 0 || isOldPool || isReplacement === true ? ownPool : dropped;
 }
 
 /** Checks that a Node takes new pods. `isLeaving`: our own cordon says nothing about how the Node was before its drain. */

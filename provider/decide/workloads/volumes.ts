@@ -2,8 +2,9 @@
 import type { NodeObject } from "../../model/cluster";
 import { meetsAll, type Requirement } from "../../model/selector";
 import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/workloads";
+import { tolerates } from "../../model/system-pods";
 
-type Located = Pick<NodeObject, "name" | "labels">;
+type Located = Pick<NodeObject, "name" | "labels" | "taints">;
 
 export interface StrandedVolume {
     readonly name: string;
@@ -51,10 +52,18 @@ export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts)
         const pod = pods.find((one) => claimsOf(one).includes(claim));
         const isLocal = isLocalTo(node.name, volume);
         const isAffected = pod === undefined ? isLocal && isPinnedTo(node, volume) : isLocal || nodeTerms.length > 0;
-        return isAffected && !remaining.some((other) => isPinnedTo(other, volume))
+        return isAffected && !remaining.some((other) => isPinnedTo(other, volume) && admits(other, pod))
             ? [{ name, claim, pod, isLocal }]
             : [];
     });
+}
+
+/** Kubernetes lifts its own taints by itself. */
+function admits({ taints }: Located, pod: WorkloadPod | undefined): boolean {
+    const lasting = taints.filter(
+        ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
+    );
+    return pod === undefined || lasting.every((taint) => tolerates(pod.tolerations, taint));
 }
 
 /** `workload`: the name of the pod's workload, if it has one. */

@@ -34,6 +34,7 @@ import { candidatesFor, newNode, type Node, type Session, type StoredNode, withS
 import { isUnreachable, probeBriefly } from "../reconcile/target";
 import { isAwaited } from "../../decide/workloads/recovery";
 import { evictablePods } from "../../stages/workloads/recovery";
+import { readNotes } from "../../stages/workloads/notes";
 
 /** Asks only the cluster. If it cannot be asked, the node counts as serving, and the removal reports why. */
 export async function servesNow(node: Node): Promise<boolean> {
@@ -45,10 +46,17 @@ export async function servesNow(node: Node): Promise<boolean> {
 export async function runsWorkloadsNow(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (!inputs.drain.enabled) return false;
-    const pods = await optional(
-        withSession(node, ({ cluster }) => evictablePods(cluster.kube, state.nodeName, inputs.drain)),
+    const check = async ({ cluster: { kube } }: Session): Promise<boolean> =>
+        (await evictablePods(kube, state.nodeName, inputs.drain)).some(isAwaited);
+    return (await optional(withSession(node, check))) ?? true;
+}
+
+/** True if an interrupted run has evicted the node's workloads. */
+export async function wasDrained(node: StoredNode): Promise<boolean> {
+    const notes = await optional(withSession(node, ({ cluster }) => readNotes(cluster.kube)));
+    return (
+        notes?.some(({ nodeName, successor }) => nodeName === node.state.nodeName && successor !== undefined) ?? false
     );
-    return pods?.some(isAwaited) ?? true;
 }
 
 export interface Replacement {

@@ -10,7 +10,7 @@ import type { NodeOutputs } from "../../state/outputs";
 import { gatherSharedFacts } from "../reconcile/facts";
 import { newNode, withSession } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import { checkSuccessor, runsWorkloadsNow, servesNow } from "./check-successor";
+import { checkSuccessor, runsWorkloadsNow, servesNow, wasDrained } from "./check-successor";
 import { deleteInRun } from "./delete-in-run";
 
 /**
@@ -44,10 +44,13 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
         const serves = await servesNow(node);
         await checkSuccessor(run, old, successor, serves);
         // A broken node does not wait: the healthy nodes ahead of it may be waiting for its removal.
-        const limit = serves
-            ? (limitFor(run, successor) ?? ((await runsWorkloadsNow(node)) ? 1 : undefined))
-            : undefined;
-        return { ...successor, clusterId: old.clusterId, limit, log: logOf(successor) };
+        const resumes = await wasDrained(node);
+        const limit =
+            serves && !resumes
+                ? (limitFor(run, successor) ?? ((await runsWorkloadsNow(node)) ? 1 : undefined))
+                : undefined;
+        const goesFirst = resumes || (serves && limit === undefined);
+        return { ...successor, clusterId: old.clusterId, limit, goesFirst, log: logOf(successor) };
     });
 }
 

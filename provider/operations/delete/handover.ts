@@ -11,13 +11,19 @@ import { readNotes } from "../../stages/workloads/notes";
 import type { NodeOutputs } from "../../state/outputs";
 import type { Round } from "../reconcile/task";
 import { deleteInRun } from "./delete-in-run";
+import { markerOf } from "../../decide/state/identity";
+import { unitOf } from "../../decide/state/scenario";
 
 export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Facts, plan: RemovePlan): Handover {
     const inRun = deleteInRun(run, state);
     const drain = run.program.explicitDrain(state);
     // A Node stays Ready for a while after an interrupted removal has stopped k0s or requested the leave.
     const isMember = plan.member !== undefined && plan.steps.leave === "leave" && plan.object?.leave !== true;
-    const isIntact = (state.role === "worker" || isMember) && (host === undefined || host.status.state === "answers");
+    const wasStopped =
+        host !== undefined &&
+        host.status.state !== "answers" &&
+        (markerOf(host)?.operation !== undefined || unitOf(host) === undefined);
+    const isIntact = (state.role === "worker" || isMember) && !wasStopped;
     const { host: address, nodeName = state.nodeName } = run.program.deletedFirst(state)?.successor ?? {};
     const keepsVolumes = shareAddress([String(address)], [state.host]) && nodeName === state.nodeName;
     return {

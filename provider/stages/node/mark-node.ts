@@ -23,8 +23,8 @@ const MARKING = "marking the node";
 
 /** The end of a join, or of a change: the Node says whose it is, and the host that nothing is under way any more. */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    await markNode(operation, deadline);
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
+    await markNode(operation, deadline);
     await noteSettings(operation, deadline);
     await markHost(operation, undefined, deadline);
     await blankLeftToken(operation, deadline);

@@ -1,17 +1,19 @@
 /** Keeps a drain from evicting all replicas of a workload at once, as it would without a disruption budget. */
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import { lastServingPod, readyPods } from "../../decide/workloads/recovery";
+import { lastServingPod, readyPods, sharesClaim, shortfallOf, withSettledPods } from "../../decide/workloads/recovery";
 import { type DrainNote, type ObservedWorkload, workloadName } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import { gracePeriodOf, podsToEvict } from "../node/drain-round";
 import type { Operation } from "../operation";
 import { type Outcome, stage, withWarning } from "../stage";
 import { WorkloadReader } from "./reader";
+import { redactedLine } from "../../model/secrets";
+import { isWaived, recoveryAdvice } from "./overrides";
 
 const STAGE = "moving replicas";
 
-/** Evicts all but one Ready pod of each such workload, and waits until one serves elsewhere. The drain follows in any case. */
+/** Evicts all but one Ready pod of each such workload, and waits until one serves elsewhere. */
 export const moveReplicas = stage(
     STAGE,
     ({ drain }) => drain.timeout,
@@ -26,10 +28,16 @@ export const moveReplicas = stage(
         const pods = podsToEvict(await kube.podsOn(nodeName), inputs.drain);
         const evicting = new Set(pods.map(({ uid }) => uid));
         const reader = new WorkloadReader(kube.workloads);
+        const isRequired = handover?.kind !== "shrink" && !isWaived(operation);
+        const drained = {
+            ...note,
+            nodes: operation.clusterFacts.nodes,
+            needsRoom: isRequired && handover?.kind === "replacement",
+        };
         /** Returns false if there is nothing to wait for. If an eviction is refused, the drain deals with that. */
         const move = async (workload: ObservedWorkload): Promise<boolean> => {
-            const last = lastServingPod(workload, evicting);
-            const others = last === undefined ? [] : readyPods(workload).filter((pod) => pod !== last);
+            const last = lastServingPod(withSettledPods(workload, kube.now(), evicting), evicting, drained);
+            const others = last === undefined ? [] : readyPods(workload).filter((pod) => pod.uid !== last.uid);
             for (const pod of pods.filter(({ uid }) => others.some((other) => other.uid === uid))) {
                 await held.prove();
                 await turn.prove();
@@ -37,14 +45,16 @@ export const moveReplicas = stage(
             }
             return last !== undefined;
         };
-        let atRisk = note.workloads.filter(({ ready }) => ready > 1);
+        let atRisk = note.workloads;
         const look = async (): Promise<Look<Outcome>> => {
             const moving: ObservedWorkload[] = [];
             for (const workload of await reader.observe(atRisk)) if (await move(workload)) moving.push(workload);
             atRisk = moving;
             if (moving.length === 0 || (await watch?.look()) === true) return { done: undefined };
-            const seen = `${shortList(moving.map(workloadName))}: no replica is Ready on another Node`;
-            return deadline.expired ? { done: withWarning(seen) } : { seen };
+            const states = moving.map((one) => shortfallOf(one, drained)?.what ?? workloadName(one));
+            const seen = `${redactedLine(shortList(states), inputs)}: no replica is Ready on another Node`;
+            const fails = isRequired && moving.some((one) => one.ready > 1 && !sharesClaim(one));
+            return deadline.expired && !fails ? { done: withWarning(seen) } : { seen };
         };
         return waitFor({
             stage: STAGE,
@@ -52,6 +62,8 @@ export const moveReplicas = stage(
             deadline,
             interval: 1000,
             look,
+            topic: "workloads",
+            advice: recoveryAdvice(operation),
             isReversible: handover?.isServing === true,
         });
     },

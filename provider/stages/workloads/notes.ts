@@ -28,7 +28,7 @@ export async function writeNote(kube: Kube, note: DrainNote): Promise<void> {
     });
 }
 
-export async function deleteNote(kube: Kube, { nodeName }: DrainNote): Promise<void> {
+export async function deleteNote(kube: Kube, { nodeName }: Pick<DrainNote, "nodeName">): Promise<void> {
     await kube.deleteLease(LOCK_NAMESPACE, leaseName(nodeName));
 }
 

@@ -11,3 +11,9 @@ export function isWaived(operation: Operation): boolean {
 export function overrideCommand({ accepted = [], nodeName }: Operation, names: readonly string[] = [nodeName]): string {
     return acceptCommand([...accepted, ...names]);
 }
+
+export function recoveryAdvice(operation: Operation): string {
+    const wait =
+        operation.handover?.isConfigurable === false ? "" : ", or raise `drain.timeout` if they only need longer";
+    return `Fix these pods${wait}. To continue without them, run ${overrideCommand(operation)}.`;
+}

@@ -55,6 +55,6 @@ export class WorkloadReader {
             const owner = await this.workloadOf(pod);
             if (owner !== undefined && workloadName(owner) === workloadName(workload)) pods.push(pod);
         }
-        return { ...workload, replicas: object?.replicas, pods };
+        return { ...workload, replicas: object?.replicas, minReadySeconds: object?.minReadySeconds, pods };
     }
 }

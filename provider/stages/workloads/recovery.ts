@@ -2,7 +2,13 @@
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { counted, shortList } from "../../basics/text";
 import { finalRule, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/outcomes";
-import { isAwaited, type Shortfall, shortfallOf, workloadsToNote } from "../../decide/workloads/recovery";
+import {
+    isAwaited,
+    type Shortfall,
+    shortfallOf,
+    withSettledPods,
+    workloadsToNote,
+} from "../../decide/workloads/recovery";
 import { nodeNamed } from "../../model/named";
 import { redactedLine } from "../../model/secrets";
 import { type DrainNote, workloadName, type WorkloadPod } from "../../model/workloads";
@@ -12,7 +18,7 @@ import { podsToEvict } from "../node/drain-round";
 import { type Operation, runsWorkloads } from "../operation";
 import { answer, milestone, nothingToDo, stage } from "../stage";
 import { deleteNote, readNotes, writeNote } from "./notes";
-import { isWaived, overrideCommand } from "./overrides";
+import { isWaived, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { settledNodes } from "../../decide/workloads/successors";
 
@@ -44,8 +50,15 @@ export const noteWorkloads = stage(
             writtenAt: kube.now(),
             workloads: current.map(({ pods: _, replicas: __, ...noted }) => noted),
         };
-        const workloads = workloadsToNote(found, notes);
-        if (workloads.length === 0) return answer(undefined, nothingToDo("none runs here"));
+        const workloads = workloadsToNote(
+            found,
+            notes,
+            nodeNamed(operation.clusterFacts.nodes, nodeName)?.unschedulable,
+        );
+        if (workloads.length === 0) {
+            if (notes.some((one) => one.nodeName === nodeName)) await deleteNote(kube, found);
+            return answer(undefined, nothingToDo("none runs here"));
+        }
         const note: DrainNote = {
             ...found,
             workloads,
@@ -134,14 +147,20 @@ const waitForWorkloads = milestone(
     async (operation: Operation, note: DrainNote, rule: RecoveryRule, deadline: Deadline) => {
         const { cluster, clusterFacts, inputs, log, nodeName } = operation;
         const reader = new WorkloadReader(cluster.kube.workloads);
-        const drained = { ...note, nodes: clusterFacts.nodes };
+        const drained = {
+            ...note,
+            nodes: clusterFacts.nodes,
+            isLeaving: operation.handover !== undefined && note.nodeName === nodeName,
+        };
         const isDeferred = ({ cause }: Shortfall): boolean => rule.defers.includes(cause);
         const describe = (shortfalls: readonly Shortfall[]): string[] =>
             shortfalls.filter((one) => !isDeferred(one)).map(({ what }) => redactedLine(what, inputs));
         let awaited = note.workloads;
         let last = { causes: "", since: 0 };
         const look = async (): Promise<Look<readonly Shortfall[]>> => {
-            const shortfalls = (await reader.observe(awaited)).flatMap((one) => shortfallOf(one, drained) ?? []);
+            const shortfalls = (await reader.observe(awaited)).flatMap(
+                (one) => shortfallOf(withSettledPods(one, cluster.kube.now()), drained) ?? [],
+            );
             awaited = awaited.filter((one) => shortfalls.some(({ workload }) => workload === workloadName(one)));
             const causes = shortfalls.map(({ cause }) => cause).join();
             if (causes !== last.causes) last = { causes, since: performance.now() };
@@ -152,7 +171,7 @@ const waitForWorkloads = milestone(
         const shortfalls = await waitFor({
             ...{ stage: WAITING, host: nodeName, deadline, look, interval: 1000, maxInterval: 5000 },
             topic: "workloads",
-            advice: adviceFor(operation),
+            advice: recoveryAdvice(operation),
             // Only the wait between a removal's drain and its leave defers anything.
             isReversible: rule.defers.length > 0,
         });
@@ -162,9 +181,3 @@ const waitForWorkloads = milestone(
         return answer(shortfalls.filter(isDeferred), `${recovered} of ${note.workloads.length} recovered`);
     },
 );
-
-function adviceFor(operation: Operation): string {
-    const wait =
-        operation.handover?.isConfigurable === false ? "" : ", or raise `drain.timeout` if they only need longer";
-    return `Fix these pods${wait}. To continue without them, run ${overrideCommand(operation)}.`;
-}

@@ -4,9 +4,10 @@ import { RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { unchanged } from "../../decide/plans/refusal";
 import { protectsWorkloads } from "../../decide/workloads/outcomes";
-import { lacksPeers } from "../../decide/workloads/recovery";
+import { hasCompletePeers } from "../../decide/workloads/recovery";
 import { leavingNames } from "../../decide/workloads/successors";
 import {
+    claimsOf,
     describeStranded,
     isLocalTo,
     isPinnedTo,
@@ -122,14 +123,23 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
             `${fix}, or revert the change.${isLocal && handover?.isConfigurable === true ? standing : ""}`,
         );
     }
-    // The standing permission is for data that peers restore, so the peers must be complete.
-    const workloads = await new WorkloadReader(cluster.kube.workloads).count(stranded.flatMap(({ pod }) => pod ?? []));
-    const incomplete = workloads.filter((one) => lacksPeers(one, nodeName));
-    if (incomplete.length === 0) return;
+    const unreplicated = await withoutPeers(cluster.kube, stranded);
+    if (unreplicated.length === 0) return;
     refuse(
-        incomplete.map(
-            (one) => `${workloadName(one)} has a volume on ${nodeName}, and not all of its other replicas are Ready`,
-        ),
-        "Delete the claims and pods that have lost their Node, wait until they have resynchronised, then run `pulumi up` again.",
+        unreplicated.map(({ what }) => `${what}, and its peers are missing or not Ready`),
+        "`drain.deleteLocalData` requires replicas on other nodes. If one has lost its Node, delete its claim and its pod, and run " +
+            "`pulumi up` again once it has resynchronised.",
     );
+}
+
+/** The volumes whose data no peer could restore. An interrupted drain may have evicted a volume's pod already. */
+async function withoutPeers({ workloads }: Kube, stranded: readonly Stranded[]): Promise<Stranded[]> {
+    const [reader, lost] = [new WorkloadReader(workloads), stranded.map(({ claim }) => claim)];
+    const checks = stranded.map(async (volume) => {
+        const [namespace = ""] = volume.claim.split("/");
+        const pods = volume.pod ? [volume.pod] : await workloads.podsIn(namespace, []);
+        const users = await reader.count(pods.filter((pod) => claimsOf(pod).includes(volume.claim)));
+        return users.some((workload) => hasCompletePeers(workload, lost)) ? [] : [volume];
+    });
+    return (await Promise.all(checks)).flat();
 }

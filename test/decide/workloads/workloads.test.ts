@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
 import { finalRule, mayProceed } from "../../../provider/decide/workloads/outcomes";
-import { isAwaited, lastServingPod, shortfallOf, workloadsToNote } from "../../../provider/decide/workloads/recovery";
+import {
+    isAwaited,
+    lastServingPod,
+    shortfallOf,
+    withSettledPods,
+    workloadsToNote,
+} from "../../../provider/decide/workloads/recovery";
 import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
 import type { WorkloadPod } from "../../../provider/model/workloads";
 import { node } from "../build";
@@ -38,6 +44,14 @@ describe("a workload after a drain", () => {
         assert.equal(causeOf({ problem: `${SKEWED} (missing required label)` }), "unschedulable");
     });
 
+    it("counts a pod only after minReadySeconds", () => {
+        const workload = { ...noted, replicas: 2, minReadySeconds: 10, pods: [pod("db-0", { readySince: 1000 })] };
+        assert.deepEqual(
+            [10_000, 11_000].map((now) => withSettledPods(workload, now).pods[0]?.state),
+            ["starting", "ready"],
+        );
+    });
+
     it("does not count a terminating pod", () => {
         assert.equal(causeOf({ state: "ended" }), "starting");
     });
@@ -61,18 +75,20 @@ describe("a workload after a drain", () => {
         assert.deepEqual(pods.filter(isAwaited), [pods[0]]);
     });
 
-    it("keeps the count of its own Node's note, and that of another Node's for an hour", () => {
+    it("keeps the count of its own Node's note for a day, and that of another Node's for an hour", () => {
         const countAfter = (nodeName: string, writtenAt: number) =>
             workloadsToNote({ nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] }, [
                 { nodeName: "w1", writtenAt: 0, workloads: [noted], lostClaims: [] },
             ])[0]?.ready;
         assert.deepEqual([countAfter("w1", 4e6), countAfter("w2", 3e6), countAfter("w2", 4e6)], [2, 2, 1]);
+        assert.equal(countAfter("w1", 9e7), 1);
     });
 
     it("keeps its lowest ordinal running while the others move", () => {
+        const drained = { nodeName: "w1", lostClaims: [], nodes: [], needsRoom: false };
         const workload = { ...noted, replicas: 2, pods: [pod("db-10"), pod("db-9")] };
-        assert.equal(lastServingPod(workload, new Set(["db-9", "db-10"]))?.name, "db-9");
-        assert.equal(lastServingPod(workload, new Set(["db-9"])), undefined);
+        assert.equal(lastServingPod(workload, new Set(["db-9", "db-10"]), drained)?.name, "db-9");
+        assert.equal(lastServingPod(workload, new Set(["db-9"]), drained), undefined);
     });
 });
 
@@ -80,17 +96,18 @@ describe("data on a host", () => {
     const nodeTerms = [[{ key: "disk", operator: "In", values: ["1"] }]];
     const volumes = [{ name: "disk", claim: "shop/a-data", isHostPath: true, nodeTerms }];
     const labels = { disk: "1" };
-    const isStranded = (user: WorkloadPod, others = {}) =>
+    const isStranded = (user: WorkloadPod, others = {}, taints: { key: string; effect: string }[] = []) =>
         strandedVolumes({
-            node: { name: "w1", labels },
+            node: { name: "w1", labels, taints: [] },
             pods: [user],
             volumes,
-            remaining: [{ name: "w2", labels: others }],
+            remaining: [{ name: "w2", labels: others, taints }],
         }).length > 0;
     const user = pod("a", { claims: ["a-data"] });
 
     it("is stranded unless another Node shares the volume", () => {
         assert.deepEqual([isStranded(user), isStranded(user, labels)], [true, false]);
+        assert.equal(isStranded(user, labels, [{ key: "dedicated", effect: "NoSchedule" }]), true);
     });
 
     it("excludes ephemeral volumes and those of DaemonSets", () => {

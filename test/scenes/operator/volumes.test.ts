@@ -64,8 +64,27 @@ describeScenes("data on a node that leaves", __filename, [
         async play(scene) {
             const db = scene.apps.add(DB);
             for (const run of [1, 2])
-                assert.match(await scene.tryUp(DISCARDING), /not all of its other replicas are Ready/, `run ${run}`);
+                assert.match(await scene.tryUp(DISCARDING), /its peers are missing or not Ready/, `run ${run}`);
             assert.deepEqual([db.serving, scene.erased.length], [1, 1]);
+        },
+    },
+    {
+        title: "is kept in spite of drain.deleteLocalData if no replica runs on another node",
+        start,
+        async play(scene) {
+            scene.apps.add({ ...DB, on: ["w1", "w1"] });
+            assert.match(await scene.tryUp(DISCARDING), /its peers are missing/);
+        },
+    },
+    {
+        title: "is kept while k0s restarts on a Node that is still Ready",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            await scene.tryUp(REPLACED);
+            scene.sim.find("w1").stopService();
+            await scene.tryUp(REPLACED);
+            assert.deepEqual(scene.erased, []);
         },
     },
     {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
-import { isEviction, isReset, type Scene } from "../../world/soak/scene";
+import { HOOKS, isEviction, isReset, ran, type Scene } from "../../world/soak/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { drain: { timeout: 100 } } };
@@ -93,6 +93,58 @@ describeScenes("the workloads of a drained node", __filename, [
         },
     },
     {
+        title: "keep their node after Ctrl-C in beforeStop",
+        start: { ...start, args: { pool: { hooks: HOOKS } } },
+        async play(scene) {
+            scene.once(ran("sleep 30"), scene.cancel);
+            assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /cancelled/);
+            assert.deepEqual([scene.usable, scene.sim.find("w2").rejectedPorts], [["c1", "w1", "w2"], []]);
+        },
+    },
+    {
+        title: "keep their last replica if the others do not start on the successor",
+        start: { ...start, pools: { pool: "w1" } },
+        async play(scene) {
+            const web = scene.apps.add({ ...WEB, on: ["w1", "w1"] });
+            scene.sim.find("w3").missingImages.add("web");
+            for (const run of [1, 2]) assert.match(await scene.tryUp({ pools: { pool: "w3" } }), /Image/, `run ${run}`);
+            assert.equal(web.fewest, 1);
+        },
+    },
+    {
+        title: "keep their last replica while the one of a dead node is replaced",
+        start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
+        async play(scene) {
+            const web = scene.apps.add(WEB);
+            scene.sim.find("w2").powerOff();
+            await scene.wait();
+            await scene.up(REPLACED);
+            assert.equal(web.fewest, 1);
+        },
+    },
+    {
+        title: "stop a replacement if a pod that its budget has held finds no Node afterwards",
+        start,
+        async play(scene) {
+            const { options } = pinnedToOld(scene);
+            scene.apps.all.forEach((app) => app.delete());
+            const held = scene.apps.add({ ...options, name: "held", budget: { minAvailable: 2 } });
+            for (const run of [1, 2]) assert.match(await scene.tryUp(REPLACED), /held has 1 of 2/, `run ${run}`);
+            assert.equal(held.serving, 1);
+        },
+    },
+    {
+        title: "keep serving in the retry of a delete-first replacement that was killed in a reset",
+        start,
+        async play(scene) {
+            const web = scene.apps.add({ ...WEB, antiAffinity: true });
+            scene.once(isReset, scene.kill);
+            await scene.tryUp(IN_PLACE);
+            await scene.up(IN_PLACE);
+            assert.deepEqual([web.fewest, web.serving], [1, 2]);
+        },
+    },
+    {
         title: "are named in a warning if a shrink leaves them Pending",
         start,
         async play(scene) {
@@ -106,7 +158,7 @@ describeScenes("the workloads of a drained node", __filename, [
         start: { ...start, pools: { gpu: "w1 w2", pool: "w3" } },
         async play(scene) {
             pinnedToOld(scene);
-            await scene.up({ pools: { pool: "w4" } });
+            await scene.up({ pools: { pool: "w4 w5" } });
             assert.deepEqual(scene.erased.sort(), ["w1", "w2", "w3"]);
         },
     },
