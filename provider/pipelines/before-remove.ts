@@ -14,6 +14,7 @@ import { requireResettable } from "../stages/service/reset-scope";
 import { checkVolumes } from "../stages/workloads/volumes";
 import { type Check, dryRunChecks } from "./checks";
 import { on, pipeline, step, type Steps } from "./pipeline";
+import { externalServerOf } from "../adapters/k0s/api-address";
 
 /** What is left to remove of a node. */
 export interface Removal
@@ -65,7 +66,10 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readon
         needs: "write",
         at: ["cluster"],
         steps: (operation, { host, member, steps }) =>
-            member && steps.leave === "leave" && on(host ?? operation, step(checkExternalAddress, "removal")),
+            member &&
+            steps.leave === "leave" &&
+            externalServerOf(operation.cluster.config) !== undefined &&
+            on(host ?? operation, step(checkExternalAddress, "removal")),
     },
     {
         name: "persistent volumes",

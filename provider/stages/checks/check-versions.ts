@@ -6,24 +6,24 @@ import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { checkGuards } from "../../decide/plans/guards";
 
-/** Before a host receives k0s; says which version it will be. */
+/** Runs before k0s is installed, and reports the version to install. */
 export const checkVersionsToInstall = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
     compareVersions(operation, true),
 );
 
-/** Nothing is taken away, and no service given other settings, while versions move (safety.md 22). */
+/** Refuses a removal or a settings change during an upgrade (safety.md 22). */
 export const checkVersions = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
     compareVersions(operation, false),
 );
 
-/** Nothing else starts while versions move either, repairs included. Only a refusal is told. */
+/** The same check for all other operations, including repairs. It logs nothing unless it refuses. */
 export async function refuseWhileVersionsMove(operation: Operation): Promise<void> {
     await compareVersions(operation, false);
 }
 
 /**
- * Versions must agree before anything is changed (MKE 4 "Add nodes", "components version check"; safety.md 22): of what is installed
- * (`installs`; not for a removal), of the controllers among each other, and no upgrade may be under way.
+ * Requires that the controllers' versions agree, that no upgrade is in progress and, with `installs`, that the version to install is
+ * compatible (MKE 4 "Add nodes", "components version check"; safety.md 22).
  */
 async function compareVersions(operation: Operation, installs: boolean): Promise<string> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;

@@ -38,7 +38,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
     }
 });
 
-/** The look that was decided on may be minutes old: a machine that boots is waited for, the cluster answers at once. */
+/** Reads the host's clock again, because after a wait for a booting host, the plan's host and cluster facts may be minutes apart. */
 export async function lookAtClock(
     { hostFacts, inputs, target }: Machine,
     kube: Kube,

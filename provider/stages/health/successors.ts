@@ -161,9 +161,10 @@ class Comparison {
 
     /** The leaving node is a witness for its successors' traffic. */
     private async network(node: NodeObject): Promise<NodeHealth> {
-        const { cluster, target, hostOf } = this.operation;
+        const { cluster, clusterFacts, target, hostOf } = this.operation;
         const observed: Observed = {
             cluster,
+            clusterFacts,
             nodeName: node.name,
             hostOf: (peer) => (peer.name === this.old.name ? target : hostOf?.(peer)),
         };
