@@ -16,8 +16,10 @@ import type {
 } from "@pulumi/pulumi/automation";
 import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
+import { currentTransport } from "../sim/servers/in-memory";
 import { backendOf, environment, lastChanges, PROJECT, writtenState } from "./engine-backend";
 import { endNow, type EngineProcess, processesWith } from "./engine-processes";
+import { hostProviders } from "./fast-start/hosted-providers";
 import { keyService } from "./key-service";
 
 keepConnectionsApart();
@@ -288,6 +290,7 @@ async function createStack(
                 ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
                 ...(fastStart && FAST_START_ENV),
                 ...(required.length > 0 && { NODE_OPTIONS: required.map((file) => `--require=${file}`).join(" ") }),
+                ...(currentTransport() === "memory" && preload.length === 0 && (await hostProviders())),
             },
         },
     );

@@ -25,9 +25,16 @@ const REPLACEMENTS = [
     replacement(ConnectionPool.prototype, POOL_METHODS),
 ];
 
+let current: Transport = "wire";
+
+export function currentTransport(): Transport {
+    return current;
+}
+
 /** Call it while no connection is open. A process starts on the wire, and stays there if `TEST_TRANSPORT` is `wire`. */
 export function useTransport(transport: Transport): void {
     if (process.env["TEST_TRANSPORT"] === "wire") return;
+    current = transport;
     for (const one of REPLACEMENTS) Object.assign(one.target, one[transport]);
 }
 

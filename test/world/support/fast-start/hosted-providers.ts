@@ -1,0 +1,91 @@
+/**
+ * Runs the real engine's providers in the test's process, where they reach the simulation in memory. Each run loads the SDK's
+ * provider server and this package's modules again, with the arguments and the environment that the engine gave it.
+ */
+import childProcess from "node:child_process";
+import { Console } from "node:console";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { compileFunction } from "node:vm";
+import * as grpc from "@grpc/grpc-js";
+import type { Hosts } from "../../../../provider/adapters/ssh/pool";
+import { SimulatedProcess } from "../../soak/simulated-process";
+import { root } from "../root";
+import type { Launch } from "./relay";
+
+let port: Promise<number> | undefined;
+
+/** Returns the environment that sends an engine's providers here. */
+export async function hostProviders(): Promise<Record<string, string>> {
+    port ??= listen();
+    return { PROVIDER_HOST_PORT: String(await port), NODE_OPTIONS: `--require=${join(__dirname, "relay.js")}` };
+}
+
+async function listen(): Promise<number> {
+    const server = createServer({ noDelay: true }, (socket) => {
+        createInterface({ input: socket.on("error", () => undefined) })
+            .on("error", () => undefined)
+            .once("line", (line) => host(JSON.parse(line) as Launch, socket));
+    });
+    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    return (server.address() as AddressInfo).port;
+}
+
+function host({ argv, env, cwd }: Launch, relay: Socket): void {
+    const cancelListeners: (() => void)[] = [];
+    class Server extends grpc.Server {
+        override addService(
+            service: grpc.ServiceDefinition,
+            methods: { cancel: grpc.handleUnaryCall<unknown, unknown> },
+        ): void {
+            const { cancel } = methods;
+            methods.cancel = (...args) => {
+                for (const listener of cancelListeners) listener();
+                cancel(...args);
+            };
+            super.addService(service, methods);
+            relay.once("close", () => this.forceShutdown());
+        }
+    }
+    const execFile = (file: string, args: readonly string[], options: object) =>
+        promisify(childProcess.execFile)(file, args, { cwd, ...options });
+    const provider: SimulatedProcess = new SimulatedProcess({
+        process: {
+            argv,
+            env,
+            cwd: () => cwd,
+            stdout: relay,
+            stderr: relay,
+            on: () => undefined,
+            exit: () => relay.destroy(),
+        },
+        console: new Console(relay),
+        modules: {
+            "@grpc/grpc-js": { ...grpc, Server },
+            "../basics/cancellation": { onCancel: (listener: () => void) => cancelListeners.push(listener) > 0 },
+            "node:child_process": {
+                ...childProcess,
+                execFile: Object.assign(childProcess.execFile.bind(undefined), { [promisify.custom]: execFile }),
+            },
+            "require-from-string": (stub: string) => evaluate(stub, provider),
+            "source-map-support/register": {},
+        },
+    });
+    relay.once("close", () => {
+        provider.suspend();
+        (provider.moduleAt(join(root, "dist/provider/adapters/ssh/pool.js")) as Hosts).closeAll();
+    });
+    provider.moduleAt(argv[1] ?? "");
+}
+
+function evaluate(stub: string, provider: SimulatedProcess): object {
+    const exported = {};
+    Reflect.apply(compileFunction(stub, ["exports", "require"]), undefined, [
+        exported,
+        provider.requireFor(__filename),
+    ]);
+    return exported;
+}

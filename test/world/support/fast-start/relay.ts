@@ -1,0 +1,18 @@
+/** Preloaded into a provider process, which then only stands for a provider in the test's process (`hosted-providers.ts`). */
+import Module from "node:module";
+import { connect } from "node:net";
+
+export interface Launch {
+    readonly argv: readonly string[];
+    readonly env: NodeJS.ProcessEnv;
+    readonly cwd: string;
+}
+
+if (process.argv[1]?.includes("cmd/dynamic-provider")) {
+    Module.runMain = () => {
+        const launch: Launch = { argv: process.argv, env: process.env, cwd: process.cwd() };
+        const socket = connect(Number(process.env["PROVIDER_HOST_PORT"]), "127.0.0.1");
+        socket.write(`${JSON.stringify(launch)}\n`);
+        socket.pipe(process.stdout);
+    };
+}
