@@ -120,7 +120,7 @@ const options = {
 function runOf(set) {
     const arguments_ = process.argv.slice(2);
     // Mocha adds files named on its command line to `spec`; so they can be run alone, one after the other.
-    if (arguments_.some((argument) => argument.startsWith("dist/"))) return options;
+    if (arguments_.some((argument) => argument.startsWith("dist/"))) return { ...options, exit: true };
     // A pattern of the command line takes the place of ours.
     const isPicked = arguments_.some((argument) => /^(-[gf]|--f?grep)/.test(argument));
     const isUsual = (name) => isPicked || !isIntegration(name);
