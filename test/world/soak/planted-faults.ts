@@ -183,6 +183,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "no operation is recorded",
+        seed: 33,
         edits: [does("stages/record-operation", "write", "return;")],
         in: { ...SMALL, change: "add", moments: /installed|stopped|taken out/, kills: true },
     },
@@ -283,7 +284,10 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "queued nodes begin after Ctrl-C",
-        edits: [does(RUN_GUARDS, "refuseAfterCancel", "return undefined;")],
+        edits: [
+            does(RUN_GUARDS, "refuseAfterCancel", "return undefined;"),
+            does("basics/cancel-scope", "stopIfCancelled", "return;"),
+        ],
         in: { ...WITH_WORKERS, slips: /(shrinks|reinstalled).* Ctrl-C/ },
     },
     {
