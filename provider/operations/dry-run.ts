@@ -118,7 +118,14 @@ export function withDryRun<T>(
         const facts = factsOf(session, { ...first.facts, cluster });
         const { mke } = session.cluster.kube;
         const [plans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
-        const result = afterFirstChecks(plan(facts), { ...facts, plans, mkeConfig, departures: facts.run.departures });
+        const nodePlans = cluster.mke ? await mke.nodePlans() : [];
+        const result = afterFirstChecks(plan(facts), {
+            ...facts,
+            plans,
+            nodePlans,
+            mkeConfig,
+            departures: facts.run.departures,
+        });
         const round = { session, facts: result.known?.facts ?? facts, held: NO_LOCK };
         const stepsOf = (one: AnyPlan): readonly string[] => pipeline(steps).titles(operationOf(round), round, one);
         const checksOf: OpenDryRun["checksOf"] = (one, unknown) =>

@@ -238,6 +238,24 @@ describe("the offline preview", () => {
         );
     });
 
+    it("refuses more workers ahead of their machines than maxUnavailable, unless they take turns or are down", async () => {
+        const play = async (maxUnavailable: number, takesTurns: boolean, found = {}): Promise<void> => {
+            const declare = program({}, { maxUnavailable });
+            const state = await stateOf(declare, found);
+            const provider = nodeProvider("worker", new Run());
+            const workers = (await registrations(declare)).filter(({ kind }) => kind === "worker");
+            for (const turn of takesTurns ? workers.map((one) => [one]) : [workers]) {
+                for (const { inputs, outs } of turn.flatMap(({ name }) => state.get(name) ?? []))
+                    await provider.diff("id", outs, { ...inputs, triggers: UNKNOWN });
+                for (const { inputs } of turn) await provider.check({}, inputs);
+            }
+        };
+        await assert.rejects(play(1, false), refusal(/maxUnavailable requires 1/));
+        await play(1, true);
+        await play(2, false);
+        await play(1, false, { status: "unreachable" });
+    });
+
     it("announces nothing if the engine only asks whether a dependency's replacement cascades", async () => {
         const { inputs, outs } = (await stateOf(program())).get("w-10.0.2.1") ?? assert.fail();
         let said = "";

@@ -8,7 +8,7 @@ import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 
 /** What the first stages of an operation compare, found by one look. */
-export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "mkeConfig"> {
+export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "nodePlans" | "mkeConfig"> {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     readonly departures?: Departures;
 }

@@ -40,6 +40,10 @@ describeEngine("the Python example, from the packed tarball", (start) => {
         assert.match(await up("c1"), /warning: .* removed from etcd and ERASED/);
         assert.deepEqual([sim.members().length, sim.find("c2").units.installed], [1, undefined]);
 
+        const invalid = await run("pulumi config set controllers '[]' && pulumi preview", true);
+        assert.match(invalid, /`hosts` of "prod-controller" is empty/);
+        assert.doesNotMatch(invalid, /Traceback/);
+
         const error = await run("rm -r node_modules; pulumi preview", true);
         assert.match(error, /run `npm ci`/);
         assert.doesNotMatch(error, /Traceback|exited prematurely/);
