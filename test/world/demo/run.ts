@@ -37,7 +37,7 @@ async function story(scene: Scene, engine: Engine): Promise<void> {
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2", "c4"], workers })}`);
 
     show.step("stop k0s on c2 and delete c3 from the program: pulumi up refuses, because etcd would lose quorum");
-    scene.runApplication("shop", "c4");
+    const shop = scene.runApplication("shop", ["c4", "w1"]);
     scene.stopK0s("c2");
     await changingNothing(scene, () => refused(engine, () => engine.up(withoutC3)));
     await inState(engine, ["c1", "c2", "c3"]);
@@ -52,6 +52,7 @@ async function story(scene: Scene, engine: Engine): Promise<void> {
     await changingMembers(scene, async () => ({ changes } = await engine.up(withoutC3)));
     if (changes["update"] !== 1) throw new UnexpectedError(`updated ${changes["update"] ?? 0} resources, expected 1`);
     show.detail(`ok: ${await scene.verify({ controllers: ["c1", "c2"], workers })}`);
+    show.detail(`ok: ${await scene.verifyApplication(shop)}`);
 
     show.step("pulumi destroy: remove c2 and the workers, then reset c1, the last controller");
     await changingMembers(scene, () => engine.destroy());

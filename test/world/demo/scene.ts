@@ -1,6 +1,6 @@
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
-import { RESOURCES, type Simulation, type SimHost, startSimulation } from "../sim";
+import { type App, RESOURCES, type Simulation, type SimHost, startSimulation } from "../sim";
 import { keptBackups } from "./kept-backups";
 import { pictureOf } from "./picture";
 import { failFast } from "../sim/fail-fast";
@@ -94,8 +94,17 @@ export class Scene {
         await this.sim.pass(300);
     }
 
-    runApplication(name: string, node: Name): void {
-        this.sim.addPod(node, { name });
+    /** A Deployment with a replica on each of these nodes. */
+    runApplication(name: string, on: readonly Name[]): App {
+        return this.sim.cluster.apps.add({ name, on, startSeconds: 30 });
+    }
+
+    /** Fails unless the application lost at most one replica at a time, and has all its replicas again. */
+    async verifyApplication(app: App): Promise<string> {
+        const { title, replicas } = app;
+        await this.sim.until(`${title} has recovered`, () => app.serving === replicas, SETTLING);
+        if (app.fewest < replicas - 1) throw new UnexpectedError(`${title} was down to ${app.fewest} pods`);
+        return `${title} runs on ${app.nodes.join(" ")}; at least ${app.fewest} of ${replicas} pods served throughout`;
     }
 
     /** As etcd has them. None once the last controller was reset: nobody is left to ask. */
