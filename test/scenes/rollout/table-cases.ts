@@ -16,7 +16,7 @@ import {
 const RUNS = ["the first run", "retry 1", "retry 2", "retry 3"];
 const [CONTROLLERS, WORKERS] = [
     ["c1", "c2", "c3"],
-    ["w1", "w2"],
+    ["w1", "w2", "w3"],
 ];
 const all = { timeouts: { ready: 40 } };
 
@@ -120,7 +120,7 @@ function damageCase({ names, program, ...row }: Row, [what, damage]: [string, Da
             for (const [at, run] of RUNS.entries()) {
                 if (at === 2) await fleet.stack.refresh();
                 const errors = await fleet.tryUp(program(sim));
-                assert.match(errors, at === 0 ? damage.error : /./, `${run}: ${errors || "succeeded"}`);
+                assert.match(errors, damage.error, `${run}: ${errors || "succeeded"}`);
                 assert.equal(harmed.length, 1, `${run} harmed ${harmed.join()}`);
             }
             sim.onEvent(undefined);
