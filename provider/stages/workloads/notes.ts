@@ -7,15 +7,15 @@ import { bagOf } from "../../model/bag";
 import type { DrainNote } from "../../model/workloads";
 
 /** Both the label that selects the Leases and the annotation that holds the note. */
-const KEY = "pulumi-mke/workloads";
+const NOTE_ANNOTATION = "pulumi-mke/workloads";
 
 export async function readNotes(kube: Kube): Promise<DrainNote[]> {
-    return (await kube.leases(LOCK_NAMESPACE, `${KEY}=true`)).flatMap((lease) => noteIn(lease) ?? []);
+    return (await kube.leases(LOCK_NAMESPACE, `${NOTE_ANNOTATION}=true`)).flatMap((lease) => noteIn(lease) ?? []);
 }
 
 export async function writeNote(kube: Kube, note: DrainNote): Promise<void> {
     const [namespace, name] = [LOCK_NAMESPACE, leaseName(note.nodeName)];
-    const content = { labels: { [KEY]: "true" }, annotations: { [KEY]: JSON.stringify(note) } };
+    const content = { labels: { [NOTE_ANNOTATION]: "true" }, annotations: { [NOTE_ANNOTATION]: JSON.stringify(note) } };
     const existing = await kube.lease(namespace, name);
     const written = await (existing
         ? kube.replaceLease({ ...existing, ...content })
@@ -43,7 +43,7 @@ export function shortHash(text: string): string {
 
 function noteIn({ annotations }: LeaseObject): DrainNote | undefined {
     try {
-        const note: unknown = JSON.parse(annotations[KEY] ?? "");
+        const note: unknown = JSON.parse(annotations[NOTE_ANNOTATION] ?? "");
         const { workloads, lostClaims } = bagOf(note);
         return Array.isArray(workloads) && Array.isArray(lostClaims) ? (note as DrainNote) : undefined;
     } catch {
