@@ -47,6 +47,8 @@ const FINDINGS: Record<Exclude<Coverage, "covered" | "elsewhere">, string> = {
 const REGISTER =
     "Register the other controllers with the load balancer and check their health there, then run the command again. " +
     "To remove this one anyway, set `allowStrandedWorkers: true`.";
+const STORE_FIRST =
+    "This delete uses the stored setting, so first store it with a `pulumi up` that keeps this controller and its machine.";
 const FAILOVER_AHEAD =
     "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
     `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;
@@ -94,8 +96,16 @@ async function checkStop(operation: Controller, alone: Departure, deadline: Dead
 
 /** `alone`: the departure as if all other controllers stayed. */
 async function checkRemoval(operation: Controller, alone: Departure, deadline: Deadline): Promise<Outcome> {
-    const { cluster, clusterFacts, inputs, departures, log } = operation;
-    if (isClusterEnding(clusterFacts, inputs, departures())) return nothingToDo("the cluster is being destroyed");
+    const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
+    // A node leaves ahead of its machine before the program has declared any controller.
+    if (handover?.rejoins === undefined && isClusterEnding(clusterFacts, inputs, departures())) {
+        // A targeted destroy looks the same.
+        if ((await sampleCoverage(operation, alone)) === "sole")
+            log.warn(
+                `${nameOf(operation)} ${FINDINGS.sole}. If other controllers stay, register them with the load balancer`,
+            );
+        return nothingToDo("the cluster is being destroyed");
+    }
     const staying = stayingMembers(clusterFacts, alone.own, inputs.owner, departures());
     const spreads = isCloudBalancer(externalHostOf(cluster.config) ?? "");
     const coverage = await untilCovered(operation, { ...alone, staying, spreads }, "removal", deadline);
@@ -155,7 +165,7 @@ function refusal(operation: Controller, finding: string, effect = unchanged(oper
         stage: CHECKING,
         host: operation.inputs.host,
         what: `${nameOf(operation)} ${finding}`,
-        advice: `${effect} ${REGISTER}`,
+        advice: [effect, REGISTER, ...(operation.handover?.isConfigurable === false ? [STORE_FIRST] : [])].join(" "),
         topic: "stranded-workers",
     });
 }

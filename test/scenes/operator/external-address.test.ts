@@ -111,6 +111,38 @@ describeScenes("the external address", __filename, [
         },
     },
     {
+        title: "does not mistake the replacement of a machine for a destroy",
+        start: { ...lone, cp: "c1 c2", plane: { onDestroy: "reset" } },
+        async play(scene) {
+            scene.retarget("c2");
+            const [outcome] = await scene.stack.cascade("cp-n2");
+            assert.deepEqual(scene.served, ["c2"]);
+            assert.match(outcome?.error?.message ?? "", /leads only to this controller/);
+        },
+    },
+    {
+        title: "warns when a targeted destroy removes the only target",
+        start: { ...lone, cp: "c1 c2", plane: { onDestroy: "reset" } },
+        async play(scene) {
+            scene.retarget("c2");
+            assert.equal(await scene.destroy({ targets: ["cp-n2"] }), "");
+            assert.match(scene.warnings, /leads only to this controller/);
+        },
+    },
+    {
+        title: "advises a destroy to store allowStrandedWorkers first",
+        start: { ...lone, cp: "c1 c2", plane: { onDestroy: "reset" } },
+        async play(scene) {
+            const target = { targets: ["cp-n2"] };
+            scene.sim.addSettled("w1", "worker");
+            scene.retarget("");
+            assert.match(await scene.destroy(target), /store it with a `pulumi up` that keeps/);
+            await scene.up({ plane: { allowStrandedWorkers: true } });
+            assert.equal(await scene.destroy(target), "");
+            assert.deepEqual(scene.erased, ["c2"]);
+        },
+    },
+    {
         title: "names the hook of a killed restart when a join finds its port closed",
         start: { cp: "c1", role: "controller", balancer: "spread", all: { hooks: HOOKS } },
         async play(scene) {

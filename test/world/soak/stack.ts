@@ -1,4 +1,4 @@
-import { type Bag, bagOf, textOf } from "../../../provider/model/bag";
+import { type Bag, bagOf, textOf, UNKNOWN } from "../../../provider/model/bag";
 import { kindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
@@ -67,6 +67,16 @@ export class Stack {
                 command.process.run.program.declare(bagOf(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
+    }
+
+    /** The start of an `up` that deletes this node's machine first. The program has not declared the node yet. */
+    cascade(name: string): Promise<readonly Outcome[]> {
+        return this.run(async (command) => {
+            const kept = this.state.get(name);
+            if (kept === undefined) throw new Error(`the stack has no resource ${name}`);
+            await providerOf(command, name, kept.outs).diff(kept.id, kept.outs, { ...kept.inputs, host: UNKNOWN });
+            if (await this.remove(command, name, kept)) this.state.set(name, { ...kept, isPendingReplacement: true });
+        });
     }
 
     refresh(options?: UpOptions): Promise<readonly Outcome[]> {
