@@ -16,7 +16,8 @@ import { useTransport } from "./servers/in-memory";
 const [ADDRESS, DATA] = ["10.77.0.11", "/var/lib/k0s"];
 const soon = (): Deadline => Deadline.afterSeconds(60);
 
-for (const transport of ["wire", "memory"] as const) {
+// Memory comes first: the provider caches TLS contexts, and one that was created on the wire stays there.
+for (const transport of ["memory", "wire"] as const) {
     describe(`the simulation's ${transport} transport`, () => {
         let sim: Simulation;
         const clients: { close(): void }[] = [];

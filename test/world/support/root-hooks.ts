@@ -11,7 +11,7 @@ import { root } from "./root";
 /** Files that repeat operations on many simulated clusters. All others use real SSH, TLS and gRPC, and real provider processes. */
 const IN_MEMORY = [
     /^scenes\/e2e\/(adopti|advice|aliases|combined-|components|controllers-in-state|dead-machines|declared-cluster|drift)/,
-    /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|keys|listed-hosts|many-nodes|options|outside|pool)/,
+    /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)/,
     /^scenes\/e2e\/(printed-programs|rebuild|reinstall|removal|resource-options)/,
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,

@@ -1,6 +1,7 @@
 /**
  * A provider in this process can reach its simulation without SSH, TLS, HTTP and gRPC, which take most of a scene's CPU time. Only the
  * libraries are replaced: the provider's adapters and the simulated servers are the same, and keys and certificates are still checked.
+ * SSH agents and passwords need the wire.
  */
 import http from "node:http";
 import net from "node:net";
