@@ -173,7 +173,9 @@ const CLUSTERS = {
  */
 export function programOf(scene: Scene, connection: ConnectionArgs, form?: Form): PulumiFn {
     if (scene.components === "plugin")
-        return () => Promise.resolve(void new RemoteCluster(clusterArgs(scene, connection)));
+        return async () => {
+            new RemoteCluster(clusterArgs(scene, connection));
+        };
     return () => Promise.resolve(void declareNodes(scene, connection, form));
 }
 

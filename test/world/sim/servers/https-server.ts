@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
-import type { TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import { gzipSync } from "node:zlib";
 import { MemoryChannel } from "./in-memory/channel";
 import type { HttpsService } from "./in-memory/http";
@@ -40,7 +40,7 @@ export class HttpsServer {
 
     private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
         const { method = "GET", url = "/", headers, socket } = request;
-        const isAuthorized = (socket as TLSSocket).authorized;
+        const isAuthorized = socket instanceof TLSSocket && socket.authorized;
         const answer = await this.service.answer({
             method,
             url,

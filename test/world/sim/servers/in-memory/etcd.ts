@@ -103,6 +103,19 @@ function write(stream: Duplex, message: object): void {
 
 function read(input: Duplex, receive: (message: never) => void): void {
     createInterface({ input })
-        .on("line", (line) => receive(deserialize(Buffer.from(line, "base64")) as never))
+        .on("line", (line) => {
+            const message = parse(line);
+            if (message === undefined) input.destroy();
+            else receive(message as never);
+        })
         .on("error", () => undefined);
+}
+
+/** Undefined for a line that a dropped connection has cut short, or for another protocol. */
+function parse(line: string): unknown {
+    try {
+        return deserialize(Buffer.from(line, "base64"));
+    } catch {
+        return undefined;
+    }
 }
