@@ -180,6 +180,10 @@ function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan):
     const { session, facts } = round;
     const host = facts.host && onHost(operation, session, facts.host);
     const isWorker = operation.kind === "worker";
+    const remove = (removal: RemovePlan, recordAs: "remove" | "rebuild"): Steps<Operation> => {
+        const [, all] = removalOf({ ...round, plan: removal }, { recordAs });
+        return isWorker ? step(removeWorker, all) : step(removeController, all);
+    };
     switch (plan.kind) {
         case "add":
             return on(host, [plan.undo && step(undoJoin, plan.undo), step(addNode, plan, [])]);
@@ -195,14 +199,12 @@ function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan):
             const afterRemoval = host && { ...host, clusterFacts: { ...host.clusterFacts, nodes } };
             return [
                 context && on(rejoining, step(checkAheadOfJoin, context)),
-                steps(operation, round, plan.removal),
+                remove(plan.removal, "rebuild"),
                 on(afterRemoval, isWorker ? addWorker : step(addController, [])),
             ];
         }
-        case "remove": {
-            const removal = { ...plan, host: plan.touchesHost ? host : undefined };
-            return isWorker ? step(removeWorker, removal) : step(removeController, removal);
-        }
+        case "remove":
+            return remove(plan, "remove");
         case "end-cluster":
             return on(host, [step(endCluster, () => undefined)]);
     }
