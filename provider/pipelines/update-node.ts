@@ -176,6 +176,7 @@ async function withNextStep(operation: HostOperation, work: readonly Work[], run
         else if (work.includes("maintenance"))
             error = cause.advising(`${stopped} ${HOW_TO_UNDO}`, "maintenance-failed");
         else if (work.includes("restart")) error = cause.advising(stopped);
+        if (cause.topic === "workloads") throw cause.advising(stopped);
         throw cause.topic === "system-pods" ? error.advising(overrideAdvice(nodeName)) : error;
     }
 }

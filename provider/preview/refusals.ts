@@ -1,11 +1,9 @@
 /** Refusals that inputs and state prove, so that the preview fails instead of the update. */
 import { RefusedError } from "../basics/errors";
 import { counted } from "../basics/text";
-import { refuseShortfall } from "../decide/plans/cascade";
-import { refusedBy } from "../decide/plans/refusal";
 import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, holdsUnknown } from "../model/bag";
-import { STORED_LIMIT } from "../model/cascade";
+import { describeShortfall, FEWER_MACHINES, STORED_LIMIT } from "../model/cascade";
 import { kindOf } from "../model/inputs";
 import type { DeclaredNode } from "../model/manifest";
 import { unavailableLimit } from "../model/pool";
@@ -70,13 +68,14 @@ export function refuseLeavingTogether(
     const { minimum = size - unavailableLimit(maxUnavailable as number | string, size) } = bagOf(news[STORED_LIMIT]);
     if (typeof minimum !== "number") return undefined;
     const left = Math.max(size - away, 0);
-    const refusal = refuseShortfall(
-        kindOf(old.role),
-        left,
-        minimum,
-        "If these nodes are down, run `pulumi refresh` first.",
-    );
-    return refusal && refusedBy(refusal, old.host);
+    if (left >= minimum) return undefined;
+    return new RefusedError({
+        stage: "planning the replacement",
+        host: old.host,
+        what: describeShortfall(kindOf(old.role), left, minimum),
+        advice: `${FEWER_MACHINES} If these nodes are down, run \`pulumi refresh\` first.`,
+        topic: "replacement-refused",
+    });
 }
 
 /** For a delete-first replacement that passes only if the controller is unhealthy. */

@@ -14,4 +14,16 @@ export const POD_CASES: readonly AdviceCase[] = [
             syncSystemPods(sim.cluster, worker, "w1");
         },
     },
+    {
+        topic: "workloads",
+        title: "raising the timeout for a slow application",
+        running: ["w1"],
+        async play(operator, sim) {
+            await operator.adopt("w1", { drain: { timeout: 30 } });
+            sim.cluster.apps.add({ name: "web", on: ["w1"], startSeconds: 600 });
+            operator.declare("w1", { maintenance: { id: "1", reboot: "always" } });
+            await operator.expectRefusal();
+            operator.declare("w1", { drain: { [operator.quote(/raise `drain\.(\w+)`/)]: 900 } });
+        },
+    },
 ];

@@ -5,6 +5,7 @@ import { type Simulation, startSimulation } from "../../world/sim";
 import { keyService } from "../../world/support/key-service";
 import { COMMANDS, type Form } from "./forms";
 import { pathWith, type Toolbox } from "./toolbox";
+import { FAST_START_ENV } from "../../world/support/engine";
 
 /** What the dynamic provider process ran on. */
 export interface Witness {
@@ -127,7 +128,13 @@ class Driver {
         const node = toolbox.node(form.node);
         this.child = spawn(node, COMMANDS[form.language], {
             cwd: project,
-            env: { ...process.env, PATH: pathWith(node) },
+            // Node.js 22 and later keep compiled code there.
+            env: {
+                ...process.env,
+                ...FAST_START_ENV,
+                NODE_COMPILE_CACHE: join(toolbox.folder, "compiled"),
+                PATH: pathWith(node),
+            },
             stdio: ["ignore", "pipe", "pipe", "ipc"],
         });
         for (const stream of [this.child.stdout, this.child.stderr]) {

@@ -42,7 +42,7 @@ export interface EngineOptions {
 }
 
 /** The CLI collects less garbage, and Node.js 20 does not parse extra CAs at every start: simulated clusters bring their own. */
-const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
+export const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
 
 /** One stack of the real Pulumi engine, with a file backend of its own that goes away with it. */
 export class Engine {
