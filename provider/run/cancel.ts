@@ -3,7 +3,7 @@ import { isOperating } from "../basics/engine";
 import { prefixedLog } from "../basics/log";
 import type { Run } from "./run";
 
-const CANCELLED = "Ctrl-C: nodes that have begun will finish, and no other node begins";
+const CANCELLED = "Ctrl-C: nodes that have begun will finish or return to service, and no other node begins";
 const UNOBSERVED = "in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
 
 /** Makes Ctrl-C stop the operations that have not begun (safety.md 18). */

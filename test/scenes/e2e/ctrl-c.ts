@@ -22,11 +22,13 @@ export async function assertStopsAtCtrlC(scene: Scene, removeAll: () => Promise<
     const nodes = () => sim.cluster.store.list(RESOURCES.nodes);
     const first = (await until(() => nodes().find(({ spec }) => spec?.["unschedulable"]))).metadata.name;
     engine.interrupt();
-    // The budgets hold the first drain until the provider has heard of the cancellation.
-    await until(() => /Ctrl-C: nodes that have begun/.exec(engine.output.join(""))?.[0]);
-    for (const name of WORKERS) sim.world.act(() => sim.cluster.store.delete(RESOURCES.pods, name, "default"));
     assert.match(await said, /the run was cancelled before this node's turn/);
-    assert.deepEqual(installed(scene), ["c1", ...WORKERS.filter((name) => name !== first)]);
+    assert.match(engine.output.join(""), /Ctrl-C: nodes that have begun/);
+    assert.deepEqual(installed(scene), ["c1", ...WORKERS]);
+    assert.deepEqual(
+        nodes().filter(({ spec }) => spec?.["unschedulable"]),
+        [],
+    );
     assert.deepEqual(
         writesIn(sim, since).filter((write) => !write.startsWith(`${first}: `)),
         [],

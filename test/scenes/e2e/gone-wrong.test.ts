@@ -42,7 +42,7 @@ function twoPools(scene: Scene, general: string[], gpu: string[], more: object =
 }
 
 describeEngine("a run that has gone wrong", (start) => {
-    it("finishes the worker that is draining at Ctrl-C, and leaves the others untouched", async () => {
+    it("returns the worker that is draining at Ctrl-C to service, and leaves the others untouched", async () => {
         const scene = await start(WORKERS, BALANCED);
         await adopt(scene, { controllers: ["c1"], workers: WORKERS });
         const up = () => scene.engine.up(programOf(scene, { controllers: ["c1"], workers: [] }));

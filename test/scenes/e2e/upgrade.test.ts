@@ -54,9 +54,12 @@ describeEngine("a rolling upgrade of components", (start) => {
                 return Promise.resolve();
             };
         await engine.up(withPool(K0S_VERSION));
-        await assert.rejects(engine.up(withPool(NEXT_PATCH, K0S_VERSION)), /pool-early: cannot be upgraded/);
+        await assert.rejects(engine.up(withPool(NEXT_PATCH, K0S_VERSION)), /cannot be upgraded.* \[pool-early\]/);
         sim.find("w1").hostName = "other";
-        await assert.rejects(engine.up(withPool(NEXT_PATCH)), /pool-early: cannot be upgraded: .*renamed to other/);
+        await assert.rejects(
+            engine.up(withPool(NEXT_PATCH)),
+            /cannot be upgraded: .*renamed to other.* \[pool-early\]/,
+        );
         sim.find("w1").hostName = "w1";
         assert.deepEqual(sim.events.filter(isRestart), []);
         assert.match(engine.output.join(""), /warning: not checked before the controllers.* \[pool-late\]/);

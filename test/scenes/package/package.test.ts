@@ -13,6 +13,8 @@ import { makeProject, sdkVersion, writePrograms } from "./project";
 import { type FormRun, runForm } from "./run";
 import { command, Toolbox } from "./toolbox";
 
+/** Each install would compile ssh2's optional native modules twice. The checkout's own `npm ci` has built them once. */
+const WITHOUT_COMPILER = { CC: "false", CXX: "false" };
 const TEXTS = { c2: textOf("controller"), w1: textOf("worker") };
 
 describe("the package, as it is installed, loaded and run", function () {
@@ -115,7 +117,7 @@ describe("the package, as it is installed, loaded and run", function () {
             await writePrograms(project);
             await writeFile(join(project, "package.json"), "{}");
             const commands = commandsOf(page).filter((line) => pattern.test(line));
-            const env = { ...process.env, REPO: await publishWorkingTree(folder) };
+            const env = { ...process.env, ...WITHOUT_COMPILER, REPO: await publishWorkingTree(folder) };
             await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
             const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };
             const run = await runForm(pulumi ?? "", toolboxOf(), project, form);

@@ -4,7 +4,6 @@ import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
 import { binaryIn, clusterConfig } from "./from-blank";
-import { tracesOn } from "./inspect";
 import { describeOnOwnLab } from "./lab";
 import {
     bootMachine,
@@ -73,7 +72,7 @@ describeOnOwnLab("a run that has gone wrong", { controllers: [c1, c2], bootstrap
         await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
 
-    it("stops the removal of a pool after its current node at one Ctrl-C", async () => {
+    it("stops the removal of a pool at one Ctrl-C, and keeps the node that had begun", async () => {
         for (const worker of [w1, w2]) await on(worker, "touch /root/hold");
         const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
         await eventually(180, async () => assert.equal((await leaving()).length, 1));
@@ -81,9 +80,7 @@ describeOnOwnLab("a run that has gone wrong", { controllers: [c1, c2], bootstrap
         await eventually(30, async () => assert.match(lab().said, /Ctrl-C: nodes that have begun/));
         for (const worker of [w1, w2]) await on(worker, "rm /root/hold");
         await run;
-        const [gone = assert.fail("no worker has left"), ...others] = await leaving();
-        assert.deepEqual(others, []);
-        assert.deepEqual(await tracesOn(gone), []);
-        await assertCluster({ controllers: [c1], workers: [w1, w2].filter((worker) => worker !== gone) });
+        assert.equal((await leaving()).length, 1);
+        await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
 });

@@ -14,7 +14,7 @@ const IN_MEMORY = [
     /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)/,
     /^scenes\/e2e\/(printed-programs|rebuild|reinstall|removal|resource-options)/,
     /^scenes\/examples\/clouds/,
-    /^scenes\/(matrix\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
+    /^scenes\/(matrix\/|states\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
     /^world\/sim\/(shapes|failing-programs)\./,
 ];
 
