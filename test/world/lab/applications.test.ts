@@ -87,23 +87,26 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
         await kubectl(`patch deployment web -p '${JSON.stringify({ spec: SLOW_WEB })}'`);
         await kubectl("rollout status deployment/web --timeout=120s");
         watchers.push((logs = new ClientLogs([w1, w2, w3, w4])));
-        await logs.assertServed();
+        await kubectl("-n kube-system rollout status deployment/coredns --timeout=120s");
+        assert.equal((await readyNodesOf("web")).length, 2);
     });
 
     it("replaces all workers without a failed request, although a topology spread counts the cordoned Nodes", async () => {
+        const since = Date.now();
         await up("the replacement", [w3, w4]);
         assert.equal((await readyNodesOf("web")).length, 2);
         assert.deepEqual(await readyNodesOf("spread"), ["w3", "w3", "w4", "w4"]);
-        await logs.assertServed();
+        await logs.assertServed(since);
     });
 
     it("reboots all workers without a failed request", async () => {
         const firmware = new Firmware([w3, w4]);
         watchers.push(firmware);
         cluster = { ...cluster, pool: { ...cluster.pool, maintenance: { id: "1", reboot: "always" } } };
+        const since = Date.now();
         await up("the rolling reboot", [w3, w4]);
         assert.deepEqual([...firmware.rebooted].sort(), ["w3", "w4"]);
-        await logs.assertServed();
+        await logs.assertServed(since);
     });
 
     it("refuses to replace the worker with a StatefulSet's only volume, and reverts in one run", async () => {

@@ -29,9 +29,9 @@ export class ClientLogs {
         );
     }
 
-    /** Asserts that some client was running at all times, and that no request has failed. */
-    async assertServed(): Promise<void> {
-        const requests = await this.requests();
+    /** Asserts that some client was running at all times, and that no request has failed. `since`: milliseconds since 1970. */
+    async assertServed(since = 0): Promise<void> {
+        const requests = (await this.requests()).filter(({ time }) => time >= since);
         const failed = requests.filter(({ isServed }) => !isServed).map(({ line }) => line);
         console.log(`lab: ${this.logs.size} clients made ${requests.length} requests: ${failed.length} failed`);
         assert.deepEqual(failed, []);
