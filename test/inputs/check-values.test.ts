@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { utils } from "ssh2";
 import { textLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import { diff } from "../../provider/state/diff";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
 import { checked, failuresOf, PROGRAM, stored } from "../world/support/node-bags";
+import { newSshKey } from "../world/support/ssh-key";
 
 const PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGVtcHR5ZW1wdHllbXB0eWVtcHR5ZW1wdHllbXB0eWVt";
 
@@ -20,28 +20,23 @@ describe("check of private keys", () => {
                     ? { type: "pkcs8", format: "pem" }
                     : { type: "pkcs8", format: "pem", cipher: "aes-256-cbc", passphrase },
         }).privateKey;
-    const openssh = (passphrase?: string): string =>
-        utils.generateKeyPairSync(
-            "ed25519",
-            passphrase === undefined ? {} : { passphrase, cipher: "aes256-cbc", rounds: 4 },
-        ).private;
 
     it("accepts PEM and OpenSSH keys, encrypted ones with their passphrase", () => {
-        for (const privateKey of [pem(), openssh()]) assert.equal(reasonFor({ privateKey }), undefined);
-        for (const privateKey of [pem("p"), openssh("p")]) {
+        for (const privateKey of [pem(), newSshKey()]) assert.equal(reasonFor({ privateKey }), undefined);
+        for (const privateKey of [pem("p"), newSshKey("p")]) {
             assert.equal(reasonFor({ privateKey, privateKeyPassword: "p" }), undefined);
         }
     });
 
     it("asks for the passphrase of an encrypted key", () => {
-        for (const privateKey of [pem("p"), openssh("p")])
+        for (const privateKey of [pem("p"), newSshKey("p")])
             assert.match(reasonFor({ privateKey }) ?? "", /is encrypted/);
     });
 
     it("says what was given instead of a key", () => {
         assert.match(reasonFor({ privateKey: PUBLIC_KEY }) ?? "", /public key/);
         assert.match(reasonFor({ privateKey: "~/.ssh/id_ed25519" }) ?? "", /path/);
-        assert.match(reasonFor({ privateKey: openssh().slice(0, 200) }) ?? "", /is truncated/);
+        assert.match(reasonFor({ privateKey: newSshKey().slice(0, 200) }) ?? "", /is truncated/);
         assert.match(reasonFor({ privateKey: "" }) ?? "", /empty/);
     });
 

@@ -135,7 +135,7 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("report a rejected login even if the server disconnects before all agent keys were tried", async () => {
-        const agent = await TestAgent.start(...Array.from({ length: 7 }, newSshKey));
+        const agent = await TestAgent.start(...Array.from({ length: 7 }, () => newSshKey()));
         try {
             const refused = fingerprint({ privateKey: newSshKey(), agentSocketPath: agent.socket });
             await assert.rejects(refused, (error: Error) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject, verify } from "node:crypto";
 import { describe, it } from "mocha";
-import { type PublicKeyAuthMethod, utils } from "ssh2";
+import type { PublicKeyAuthMethod } from "ssh2";
 import { credentialsFor, KEY_VARIABLE, PASSPHRASE_VARIABLE } from "../../../provider/adapters/ssh/credentials";
 import { readPrivateKey } from "../../../provider/adapters/ssh/private-key";
 import { check } from "../../../provider/inputs/check";
@@ -58,9 +58,7 @@ describe("a private key in PKCS#8", () => {
 
 describe("a private key", () => {
     it("is parsed once for all hosts, because decryption is slow", () => {
-        const { private: privateKey } = utils.generateKeyPairSync("ed25519", {
-            ...{ passphrase: "p", cipher: "aes256-cbc", rounds: 1 },
-        });
+        const privateKey = newSshKey("p");
         const environment = { [KEY_VARIABLE]: privateKey, [PASSPHRASE_VARIABLE]: "p" };
         const login = { ...LOGIN, privateKey, privateKeyPassword: "p" };
         const keys = ["h1", "h2"].flatMap((host) =>

@@ -2,10 +2,11 @@ import { randomBytes } from "node:crypto";
 import { utils } from "ssh2";
 
 /** A fresh private key. ssh2 1.17 makes one in 150 that nobody can read, itself included. */
-export function newSshKey(): string {
+export function newSshKey(passphrase?: string): string {
+    const encryption = passphrase === undefined ? undefined : { passphrase, cipher: "aes256-cbc", rounds: 4 };
     for (;;) {
-        const { private: key } = utils.generateKeyPairSync("ed25519");
-        if (!(utils.parseKey(key) instanceof Error)) return key;
+        const { private: key } = utils.generateKeyPairSync("ed25519", encryption);
+        if (!(utils.parseKey(key, passphrase) instanceof Error)) return key;
     }
 }
 
