@@ -114,15 +114,11 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
         });
     };
     const forbidden = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);
-    if (forbidden.length > 0) {
-        const isLocal = forbidden.some((one) => one.isLocal);
-        const fix = isLocal ? "Move the data and delete the claim" : "Add a node that the volume can attach to";
-        const standing = " If the application resynchronises from its peers, set `drain.deleteLocalData: true`.";
+    if (forbidden.length > 0)
         refuse(
             forbidden.map(({ what }) => what),
-            `${fix}, or revert the change.${isLocal && handover?.isConfigurable === true ? standing : ""}`,
+            howToKeep(forbidden, handover?.isConfigurable === true),
         );
-    }
     const unreplicated = await withoutPeers(cluster.kube, stranded);
     if (unreplicated.length === 0) return;
     refuse(
@@ -130,6 +126,16 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
         "`drain.deleteLocalData` requires replicas on other nodes. If one has lost its Node, delete its claim and its pod, and run " +
             "`pulumi up` again once it has resynchronised.",
     );
+}
+
+/** `drain.deleteLocalData` is advised only if it would permit the removal, which it does not with a zonal volume. */
+function howToKeep(volumes: readonly Stranded[], isConfigurable: boolean): string {
+    if (volumes.every(({ isLocal }) => !isLocal))
+        return "Add a node that the volume can attach to, or revert the change.";
+    if (volumes.some(({ isLocal }) => !isLocal))
+        return "Move the local data, delete its claim and add a node that the other volumes can attach to, or revert the change.";
+    const resynchronise = " If the application resynchronises from its peers, set `drain.deleteLocalData: true`.";
+    return `Move the data and delete the claim, or revert the change.${isConfigurable ? resynchronise : ""}`;
 }
 
 /** The volumes whose data no peer could restore. An interrupted drain may have evicted a volume's pod already. */

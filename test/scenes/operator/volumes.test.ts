@@ -49,6 +49,18 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
+        title: "advises a fix for each kind if a node has both local and zonal volumes",
+        start,
+        async play(scene) {
+            for (const name of ["w1", "w2", "w3", "w4"]) scene.apps.label(name, { [ZONE]: name < "w3" ? "a" : "b" });
+            scene.apps.add(DB);
+            scene.apps.add({ ...DB, name: "queue", volume: "zonal" });
+            const error = await scene.tryUp(REPLACED);
+            assert.match(error, /Move the local data.* add a node/);
+            assert.doesNotMatch(error, /deleteLocalData/);
+        },
+    },
+    {
         title: "is given up one replica at a time with drain.deleteLocalData",
         start,
         async play(scene) {
