@@ -21,7 +21,7 @@ export interface Installer {
     readonly upgrade: (release: Release) => Promise<unknown>;
 }
 
-export function withPulumi({ program }: BenchCluster, engine: Engine): Installer {
+export function withPulumi({ program }: Pick<BenchCluster, "program">, engine: Engine): Installer {
     const up = async (release: Release): Promise<void> => {
         const before = engine.output.length;
         await engine.up(program(release));
@@ -32,14 +32,22 @@ export function withPulumi({ program }: BenchCluster, engine: Engine): Installer
 }
 
 export function withK0sctl(cluster: BenchCluster, k0sctl: string, folder: string): Installer {
-    const { controllers, workers } = cluster.layout;
-    const apply = async ({ k0s: { localPath, version }, files }: Release): Promise<void> => {
+    const apply = k0sctlApply(cluster, k0sctl, folder);
+    return { name: "k0sctl apply", bootstrap: apply, upgrade: apply };
+}
+
+/** `reset`: the machines of `layout` that k0sctl is to remove. */
+export type Apply = (release: Release, layout?: Layout, reset?: readonly Machine[]) => Promise<void>;
+
+export function k0sctlApply(cluster: BenchCluster, k0sctl: string, folder: string): Apply {
+    return async ({ k0s: { localPath, version }, files }, { controllers, workers } = cluster.layout, reset = []) => {
         const hosts = [...controllers, ...workers].map((machine) => ({
             role: workers.includes(machine) ? "worker" : "controller+worker",
             installFlags: workers.includes(machine) ? WORKER_FLAGS : cluster.controllerFlags,
             ssh: { address: machine.address, user: "root", keyPath: join(LAB_DIR, "key") },
             // Without this, k0sctl ignores the path and has each host download the release.
             uploadBinary: true,
+            reset: reset.includes(machine),
             k0sBinaryPath: localPath,
             files: Object.entries(files).map(([dst, { source }]) => ({ src: source, dst })),
         }));
@@ -56,7 +64,6 @@ export function withK0sctl(cluster: BenchCluster, k0sctl: string, folder: string
         };
         await promisify(execFile)(k0sctl, ["apply", "--config", file], { env, maxBuffer: 64 << 20 });
     };
-    return { name: "k0sctl apply", bootstrap: apply, upgrade: apply };
 }
 
 export function withScript({ controllers, workers }: Layout): Installer {

@@ -15,6 +15,7 @@ import { type Figure, notMeasured, tableOf } from "./table";
 import type { ClusterSize } from "./world";
 import { replaceDeadController } from "./dead-controller";
 import { bootstrapAndUpgrade } from "./lifecycle";
+import { replaceControllers } from "./replacement";
 
 const CONTROLLERS = 3;
 
@@ -35,6 +36,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     files: async () => readHostsFiles(),
     lifecycle: ({ runs }) => bootstrapAndUpgrade("minimal", runs),
     default: ({ runs }) => bootstrapAndUpgrade("default", runs),
+    replace: ({ runs }) => replaceControllers(runs),
     overlap: ({ runs }) => overlaps(runs),
     real: async ({ runs }) => {
         const { K0S_BINARY, K0SCTL_BINARY } = process.env;
