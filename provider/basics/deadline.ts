@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
 import { stopIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
-import { LockError, messageOf, TimeoutError } from "./errors";
+import { type Advice, LockError, messageOf, TimeoutError } from "./errors";
 import { firstLine } from "./text";
 
 /** A moment after which a step has failed. All times are milliseconds unless a name says otherwise. */
@@ -57,7 +57,7 @@ export interface WaitOptions<T> {
     readonly maxInterval?: number;
     /** Looks once. `done` ends the wait; otherwise `seen` says what was found, for the error. */
     readonly look: () => Promise<Look<T>>;
-    readonly advice?: string;
+    readonly advice?: Advice;
     /** Section of `docs/runbook.md`, for the error. */
     readonly topic?: Topic;
     /**

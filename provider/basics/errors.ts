@@ -10,6 +10,32 @@ import { firstLine, printable } from "./text";
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
 const OUTPUT_LINES = 12;
 
+/** A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the sentence. */
+export interface Effect {
+    readonly effect: string;
+}
+
+/** Sentences, in the order in which they are printed. */
+export type Advice = string | Effect | undefined | readonly Advice[];
+
+/** For a failure before the operation's first change; the run may have changed other nodes. `begun`: this node was changed earlier. */
+export function unchanged(begun: boolean): Effect {
+    return { effect: begun ? "Nothing more was changed on this node." : "Nothing was changed on this node." };
+}
+
+/** Why an operation cannot proceed. A planner returns it as a `Refusal`, every error carries one, and dry runs report it. */
+export interface Diagnosis {
+    /** The stage in the error message; default `planning the operation`. */
+    readonly stage?: string;
+    /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
+    readonly what: string;
+    /** The supporting observations, one per line. */
+    readonly evidence: readonly string[];
+    /** The next step, if it needs no runbook. */
+    readonly advice?: string;
+    readonly topic?: Topic;
+}
+
 export interface ErrorDetails {
     /** What was being done, as in the log: `joining etcd`. */
     readonly stage: string;
@@ -21,7 +47,7 @@ export interface ErrorDetails {
     /** Output of the failed command. Callers pass only text that holds no secret. */
     readonly output?: string | undefined;
     /** What the reader should do now. */
-    readonly advice?: string | undefined;
+    readonly advice?: Advice;
     /** The section of `docs/runbook.md` that covers diagnosis and repair. */
     readonly topic?: Topic | undefined;
     readonly cause?: unknown;
@@ -40,14 +66,22 @@ export abstract class MkeError extends Error {
         return this.details.topic;
     }
 
+    get diagnosis(): Diagnosis {
+        const { stage, what, output = "", topic } = this.details;
+        const evidence = output.split("\n").filter((line) => line !== "");
+        const advice = sentencesOf(this.details.advice).filter((sentence) => typeof sentence === "string");
+        return {
+            stage,
+            what,
+            evidence,
+            ...(topic && { topic }),
+            ...(advice.length > 0 && { advice: advice.join(" ") }),
+        };
+    }
+
     /** A copy of the same class with one more sentence of advice. Concurrent operations may share the original. */
     advising(sentence: string, topic = this.topic): this {
-        const { advice } = this.details;
-        const details = {
-            ...this.details,
-            ...(topic && { topic }),
-            advice: advice === undefined ? sentence : `${advice} ${sentence}`,
-        };
+        const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
         const copy = new Error(describe(details), { cause: details.cause });
         Object.assign(copy, this, { details });
         return Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object) as this;
@@ -148,7 +182,20 @@ export function reasonOf(error: unknown): string {
     return firstLine(messageOf(error));
 }
 
-function describe({ stage, host, what, exitCode, output, advice, topic }: ErrorDetails): string {
+export function adviceText(advice: Advice): string {
+    return sentencesOf(advice)
+        .map((sentence) => (typeof sentence === "string" ? sentence : sentence.effect))
+        .join(" ");
+}
+
+function sentencesOf(advice: Advice): (string | Effect)[] {
+    if (advice === undefined || advice === "") return [];
+    return typeof advice === "string" || "effect" in advice ? [advice] : advice.flatMap(sentencesOf);
+}
+
+function describe(details: ErrorDetails): string {
+    const { stage, host, what, exitCode, output, topic } = details;
+    const advice = adviceText(details.advice);
     const where = host === undefined ? stage : `${stage} on ${host}`;
     const exit = exitCode === undefined ? "" : ` (exit ${exitCode})`;
     const tail = lastLines(output ?? "", OUTPUT_LINES).map((line) => `  ${line}`);

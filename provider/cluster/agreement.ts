@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { shareAddress } from "../model/addresses";
-import { RefusedError } from "../basics/errors";
+import { RefusedError, unchanged } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
@@ -103,11 +103,14 @@ function disagreement(identities: readonly ClusterIdentity[]): RefusedError {
             ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",
         output: identities.map(describe).join("\n"),
-        advice: sameName
-            ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
-              "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
-              "`cluster.controllers`. Nothing was changed on this node."
-            : "List controllers of one cluster only, or select the cluster with `cluster.id`. Nothing was changed on this node.",
+        advice: [
+            sameName
+                ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
+                  "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
+                  "`cluster.controllers`."
+                : "List controllers of one cluster only, or select the cluster with `cluster.id`.",
+            unchanged(false),
+        ],
         topic: "second-cluster",
     });
 }

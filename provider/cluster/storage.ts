@@ -1,5 +1,5 @@
 import { unsupportedStorage } from "../adapters/k0s/storage";
-import { RefusedError } from "../basics/errors";
+import { RefusedError, unchanged } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 
 /** The cluster has no etcd members that could join or leave. Such a controller is reported, not silently skipped. */
@@ -13,9 +13,11 @@ export function requireOwnEtcd(address: string, status: HostFacts["status"], nod
         stage: "looking for the cluster",
         host: address,
         what: `${kind}, which is not supported`,
-        advice:
+        advice: [
             "Controllers join and leave as members of the etcd that k0s runs itself (`spec.storage.type: etcd`, without " +
-            "`externalCluster`), and k0s cannot change the storage of a cluster. Nothing was changed on this node.",
+                "`externalCluster`), and k0s cannot change the storage of a cluster.",
+            unchanged(false),
+        ],
         topic: "storage",
     });
 }

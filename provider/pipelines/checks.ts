@@ -2,7 +2,6 @@
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/plans/findings";
-import { refusalOf } from "../decide/plans/refusal";
 import type { NodeInputs } from "../model/inputs";
 import type { Staged } from "../stages/stage";
 import { pipeline, type Steps } from "./pipeline";
@@ -51,7 +50,7 @@ export async function dryRunChecks<On extends Staged, Context>(
             } catch (error) {
                 if (!(error instanceof MkeError)) throw error;
                 if (isInconclusive(error)) unchecked.push(`${name} (${reasonOf(error)})`);
-                else failed.push({ refusal: refusalOf(error), isExternal });
+                else failed.push({ refusal: { ...error.diagnosis, kind: "refuse", lookAgain: false }, isExternal });
             }
         }
         if (failed.at(-1)?.isExternal === false) break;

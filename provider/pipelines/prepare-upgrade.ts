@@ -105,7 +105,7 @@ async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void
         throw new RefusedError({
             ...error.details,
             host: target.address,
-            advice: `${error.details.advice ?? ""} k0s was not restarted: every node needs its image bundles first.`.trim(),
+            advice: [error.details.advice, "k0s was not restarted: every node needs its image bundles first."],
             topic: "upgrade-refused",
             cause: error,
         });

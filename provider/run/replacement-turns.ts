@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { RefusedError } from "../basics/errors";
+import { RefusedError, unchanged } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
 import type { NodeInputs } from "../model/inputs";
@@ -148,7 +148,7 @@ function stopped({ host }: Replaced, why: string): RefusedError {
         stage: "planning the replacement",
         host,
         what: `the rollout has stopped, because ${why}`,
-        advice: "Nothing was changed on this node. Fix that failure, then run `pulumi up` to continue.",
+        advice: [unchanged(false), "Fix that failure, then run `pulumi up` to continue."],
         topic: "replacement-refused",
     });
 }

@@ -4,9 +4,8 @@ import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
 import { beginChange } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { CommandError, TimeoutError } from "../basics/errors";
+import { type Advice, CommandError, TimeoutError, unchanged } from "../basics/errors";
 import { counted } from "../basics/text";
-import { unchanged } from "../decide/plans/refusal";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { commandOutput, withoutSecrets } from "../model/secrets";
 import type { Installation, Machine } from "./operation";
@@ -33,7 +32,7 @@ const IN_COMPONENT = "Or correct it in the component's `hooks`, where `[]` skips
 export const runBeforeAdd = onlyWhere(
     names("beforeAdd"),
     milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "beforeAdd", `${unchanged(operation.begunBefore)} ${SAME_AGAIN}`, deadline),
+        run(operation, "beforeAdd", [unchanged(operation.begunBefore), SAME_AGAIN], deadline),
     ),
 );
 
@@ -52,7 +51,7 @@ export const runBeforeRemove = onlyWhere(
         "running beforeRemove",
         limit,
         (machine: Machine & Partial<Pick<Installation, "begunBefore">>, deadline: Deadline) =>
-            run(machine, "beforeRemove", `${unchanged(machine.begunBefore ?? true)} ${FROM_STATE}`, deadline),
+            run(machine, "beforeRemove", [unchanged(machine.begunBefore ?? true), FROM_STATE], deadline),
     ),
 );
 
@@ -103,7 +102,7 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
 
-async function run(machine: Machine, hook: Hook, advice: string, deadline: Deadline): Promise<string> {
+async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
     const described = { stage: `running ${hook}`, input: `hooks.${hook}`, limit: "timeouts.hook", advice };
     const [stored = [], current] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];
     try {
@@ -128,7 +127,7 @@ interface CommandList {
     /** The inputs that hold the list and its time limit. */
     readonly input: string;
     readonly limit: string;
-    readonly advice?: string;
+    readonly advice?: Advice;
 }
 
 /** A command is named by its position, because its text may hold a secret. */

@@ -11,7 +11,7 @@ import {
     InputError,
     LockError,
 } from "../../provider/basics/errors";
-import { MkeError, messageOf, RefusedError, TimeoutError } from "../../provider/basics/errors";
+import { MkeError, messageOf, RefusedError, TimeoutError, unchanged } from "../../provider/basics/errors";
 import { root } from "../world/support/root";
 
 const details = { stage: "joining etcd", host: "10.0.0.3", what: "k0s does not stay up" };
@@ -45,6 +45,14 @@ describe("an error's message", () => {
             new RefusedError({ ...details, topic: "quorum" }).message,
             /up\nRunbook: docs\/runbook\.md#quorum$/,
         );
+    });
+
+    it("states what was changed in its message, but not in the diagnosis that a dry run reports", () => {
+        const advice = ["Fix it.", unchanged(false)];
+        const error = new RefusedError({ ...details, output: "one\ntwo\n", advice }).advising("Run again.");
+        assert.match(error.message, /\nFix it\. Nothing was changed on this node\. Run again\.$/);
+        const { stage, what } = details;
+        assert.deepEqual(error.diagnosis, { stage, what, evidence: ["one", "two"], advice: "Fix it. Run again." });
     });
 
     it("gives a runbook path that is valid from the program's directory", () => {

@@ -1,15 +1,10 @@
-import { type MkeError, RefusedError } from "../../basics/errors";
+import { type Diagnosis, RefusedError, unchanged } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { defined } from "../../basics/defined";
 
 /** A plan that changes nothing. The caller throws it with `refusedBy`. */
-export interface Refusal {
+export interface Refusal extends Diagnosis {
     readonly kind: "refuse";
-    /** One clause, e.g. `scenario 9 (…): cannot add the node in this state`. */
-    readonly what: string;
-    /** The observations behind the refusal, one per line. */
-    readonly evidence: readonly string[];
-    readonly topic?: Topic;
     /** The state may be transient, so recheck for a limited time before failing. */
     readonly lookAgain: boolean;
     /** The maximum seconds to recheck; default 30. */
@@ -20,21 +15,12 @@ export interface Refusal {
     readonly passesWithOthers?: true;
     /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
     readonly begun?: boolean;
-    /** The next step, if it needs no runbook. */
-    readonly advice?: string;
     /** The advice already states whether anything was changed. */
     readonly saysAll?: true;
-    /** The stage in the error message; default `planning the operation`. */
-    readonly stage?: string;
 }
 
 export function refuse(what: string, evidence: readonly string[], topic?: Topic, lookAgain = false): Refusal {
     return { kind: "refuse", what, evidence, lookAgain, ...defined({ topic }) };
-}
-
-/** For a refusal before the operation's first change; the run may have changed other nodes. `begun`: this node was changed earlier. */
-export function unchanged(begun: boolean): string {
-    return begun ? "Nothing more was changed on this node." : "Nothing was changed on this node.";
 }
 
 export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
@@ -49,16 +35,9 @@ export const NOT_BEGUN_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 
-/** The inverse of `refusedBy`, for a dry run that reports the error of a check. */
-export function refusalOf({ details: { stage, what, output = "", advice = "", topic } }: MkeError): Refusal {
-    const own = advice.replace(unchanged(true), "").replace(unchanged(false), "").trim();
-    const evidence = output.split("\n").filter((line) => line !== "");
-    return { ...refuse(what, evidence, topic), stage, ...(own !== "" && { advice: own }) };
-}
-
 /** The error that a refusal ends an operation with. */
 export function refusedBy(refusal: Refusal, host: string): RefusedError {
     const { stage = "planning the operation", what, evidence, topic, advice, begun = false, saysAll } = refusal;
-    const said = [...(saysAll === true ? [] : [unchanged(begun)]), ...(advice === undefined ? [] : [advice])];
-    return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: said.join(" "), topic });
+    const effect = saysAll === true ? undefined : unchanged(begun);
+    return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: [effect, advice], topic });
 }

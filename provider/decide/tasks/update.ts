@@ -1,3 +1,4 @@
+import { unchanged } from "../../basics/errors";
 import { defined } from "../../basics/defined";
 import { firstLine } from "../../basics/text";
 import type { HostFacts } from "../../model/host";
@@ -11,7 +12,7 @@ import { planRollback, type Rollback } from "../plans/plan-rollback";
 import { hasScheduledWork, planTurn, type TurnPlan } from "../plans/plan-turn";
 import type { Succession } from "../plans/predecessors";
 import { planRebuild } from "../plans/rebuild";
-import { isRefusal, type Refusal, refuse, unchanged } from "../plans/refusal";
+import { isRefusal, type Refusal, refuse } from "../plans/refusal";
 import { repairFor } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
 import { disrupts, withoutRepairs } from "../plans/sequence";
@@ -164,7 +165,7 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, look
     return {
         ...refuse(drift.join("; "), [], topic, lookAgain),
         stage: "repairing",
-        advice: `This is not repaired automatically. ${unchanged(hasBegun(facts))} ${advice}`.trimEnd(),
+        advice: `This is not repaired automatically. ${unchanged(hasBegun(facts)).effect} ${advice}`.trimEnd(),
         saysAll: true,
         stands: true,
         ...defined({ lookAgainFor }),
@@ -183,7 +184,7 @@ function refuseOtherHostKey(facts: Facts): Refusal {
         advice:
             "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
             "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
-            `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts))}`,
+            `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts)).effect}`,
         saysAll: true,
         ...(isNamed ? { stands: true } : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
     };

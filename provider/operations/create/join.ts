@@ -124,7 +124,7 @@ async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<J
             .filter((node) => livenessOf(node, facts.cluster).life === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
         if (!isBlocked || isRepair || dead.length === 0) throw error;
-        const advice = `${error.details.advice ?? ""} ${permissionAdvice(dead, succession)}`;
+        const advice = [error.details.advice, permissionAdvice(dead, succession)];
         throw new RefusedError({ ...error.details, advice });
     }
 }

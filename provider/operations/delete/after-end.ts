@@ -1,6 +1,6 @@
 /** Deletes of nodes whose cluster no longer exists (safety.md 24). */
 import type { HostView } from "../../adapters/host";
-import { ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellWord } from "../../basics/shell";
 import { isAfterEnd, isErased, planAfterEnd } from "../../decide/plans/last-controller";
 import { isRefusal, refusedBy } from "../../decide/plans/refusal";
@@ -111,7 +111,7 @@ export function withStateDeleteAdvice(
         "for (const r of JSON.parse(fs.readFileSync(0)).deployment.resources.reverse()) " +
         `if (r.type.startsWith("${TYPE_PREFIX}") && r.outputs.clusterId === ${JSON.stringify(clusterId)}) console.log(r.urn)`;
     const advice = [
-        ...(error.details.advice === undefined ? [] : [error.details.advice]),
+        ...(error.details.advice === undefined ? [] : [adviceText(error.details.advice)]),
         "A network outage looks the same as a cluster that no longer exists. If all of its machines are gone for good, delete this " +
             `node from the state with \`pulumi state delete --yes ${shellWord(urnOf(owner, kindOf(role)))}\`, or all nodes of the cluster with:`,
         `  pulumi stack export | node -e ${shellWord(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,

@@ -7,9 +7,9 @@ import {
     withNodeTolerance,
 } from "../../decide/state/cluster-health";
 import { refuseUnstable } from "../../decide/plans/first-checks";
-import { refusedBy, unchanged } from "../../decide/plans/refusal";
+import { refusedBy } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { LOCK_NAMESPACE, LOCK_SELECTOR, TransitionWatch } from "../../lock";
@@ -163,12 +163,15 @@ async function look(
 }
 
 function refusal({ cluster, begunBefore }: Operation, problems: readonly Problem[]): RefusedError {
-    const advice = `${unchanged(begunBefore)} Repair this first: members are neither added nor removed while another one is broken.`;
+    const advice = [
+        unchanged(begunBefore),
+        "Repair this first: members are neither added nor removed while another one is broken.",
+    ];
     return new RefusedError({
         stage: "checking the cluster",
         host: cluster.helper.address,
         what: sentences(problems),
-        advice: [advice, ...adviceAmong(problems)].join(" "),
+        advice: [advice, ...adviceAmong(problems)],
         topic: topicAmong(problems),
     });
 }

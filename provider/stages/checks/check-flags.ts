@@ -1,8 +1,7 @@
 import type { Host } from "../../adapters/host";
 import { withoutValues } from "../../adapters/k0s/given-values";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
-import { unchanged } from "../../decide/plans/refusal";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { onlyWhere, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -26,7 +25,7 @@ export const checkFlags = onlyWhere(
             stage: STAGE,
             host: inputs.host,
             what: `k0s rejects \`installFlags\`: ${withoutValues(error, inputs)}`,
-            advice: `\`k0s install ${kind} --help\` lists the flags. ${unchanged(begunBefore)}`,
+            advice: [`\`k0s install ${kind} --help\` lists the flags.`, unchanged(begunBefore)],
             topic: "k0s-settings",
         });
     }),

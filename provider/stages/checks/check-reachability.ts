@@ -2,9 +2,8 @@ import type { HostView } from "../../adapters/host";
 import { addressesOf, shareAddress, withPort } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
-import { unchanged } from "../../decide/plans/refusal";
 import { Deadline, type Look, waitFor } from "../../basics/deadline";
-import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
+import { ConnectionError, reasonOf, RefusedError, TimeoutError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
@@ -61,7 +60,7 @@ export const checkReachability = stage(
                 stage: "checking reachability",
                 host: operation.target.address,
                 what: closed.join("; "),
-                advice: `${advice} ${unchanged(operation.begunBefore)}`,
+                advice: [advice, unchanged(operation.begunBefore)],
             });
         }
         return `${counted(paths.length, "path")} open`;

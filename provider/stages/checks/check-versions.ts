@@ -1,6 +1,5 @@
 import { installOf } from "../../decide/host/component-versions";
-import { unchanged } from "../../decide/plans/refusal";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -47,7 +46,7 @@ async function compareVersions(operation: Operation, installs: boolean): Promise
         stage: "comparing versions",
         host: inputs.host,
         what: refusal.what,
-        advice: `${unchanged(operation.begunBefore)} ${refusal.advice ?? ""}`,
+        advice: [unchanged(operation.begunBefore), refusal.advice],
         topic: refusal.topic,
     });
 }

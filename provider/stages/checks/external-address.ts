@@ -3,9 +3,8 @@ import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s
 import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { stopIfCancelled } from "../../basics/cancel-scope";
 import { Deadline, type Look, waitFor } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { sampleAddress } from "../../cluster/external-address";
-import { unchanged } from "../../decide/plans/refusal";
 import {
     type Coverage,
     coverageOf,
@@ -151,7 +150,7 @@ async function requireFailover(operation: Controller, departure: Departure): Pro
         if ((await sampleCoverage(operation, departure)) === "covered") return { done: "it fails over" };
         if (!deadline.expired) return { seen: "no failover yet" };
         const effect = `The test failed new connections to that address for about ${seconds} s, and a retry repeats it. The controller stays.`;
-        throw refusal(operation, `${FINDINGS.sole}, and did not fail over in a test`, effect);
+        throw refusal(operation, `${FINDINGS.sole}, and did not fail over in a test`, { effect });
     };
     try {
         return await waitFor({ stage: CHECKING, deadline, look, interval: 2000 });
@@ -165,7 +164,7 @@ function refusal(operation: Controller, finding: string, effect = unchanged(oper
         stage: CHECKING,
         host: operation.inputs.host,
         what: `${nameOf(operation)} ${finding}`,
-        advice: [effect, REGISTER, ...(operation.handover?.isConfigurable === false ? [STORE_FIRST] : [])].join(" "),
+        advice: [effect, REGISTER, ...(operation.handover?.isConfigurable === false ? [STORE_FIRST] : [])],
         topic: "stranded-workers",
     });
 }

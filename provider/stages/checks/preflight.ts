@@ -1,8 +1,7 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { type ClockLook, preflightFor, preflightProblems } from "../../decide/host/preflight";
-import { unchanged } from "../../decide/plans/refusal";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import type { Installation, Machine } from "../operation";
 import { stage } from "../stage";
@@ -33,7 +32,10 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
             stage: "pre-flight",
             host: host.address,
             what: problems.join("; "),
-            advice: `Use a host that meets the requirements, or change the thresholds in \`preflight\`. ${unchanged(operation.begunBefore)}`,
+            advice: [
+                "Use a host that meets the requirements, or change the thresholds in `preflight`.",
+                unchanged(operation.begunBefore),
+            ],
         });
     }
 });

@@ -1,6 +1,6 @@
+import { unchanged } from "../../basics/errors";
 import { findK0sLayer } from "../../adapters/registry/k0s-artifact";
 import { withPort } from "../../model/addresses";
-import { unchanged } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { hostOf } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";

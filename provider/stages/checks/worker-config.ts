@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import {
     cgroupV1Problems,
     exceedsSupportedSkew,
@@ -9,7 +9,6 @@ import {
     profileIn,
 } from "../../decide/host/worker-config";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
-import { unchanged } from "../../decide/plans/refusal";
 import { controllerAddresses, shareAddress } from "../../model/addresses";
 import { namesIn } from "../../model/flags";
 import { minorsBehind } from "../../model/k0s-version";

@@ -3,8 +3,7 @@ import { etcdDirectoriesIn } from "../../adapters/k0s/host-parts";
 import { treeOf } from "../../adapters/tree";
 import type { Deadline } from "../../basics/deadline";
 import { peerNetworkNotes } from "../../decide/host/peer-network";
-import { unchanged } from "../../decide/plans/refusal";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { commandDeadline } from "../timing";
 import type { HostOperation } from "../operation";
 
@@ -16,7 +15,10 @@ export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOp
         stage,
         host: target.address,
         what: `k0s on ${helper.address} was started with ${lostConfig}, and that file is gone: cannot determine the configuration for the new controller`,
-        advice: `Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml. ${unchanged(begunBefore)}`,
+        advice: [
+            "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
+            unchanged(begunBefore),
+        ],
         topic: "configuration-files",
     });
 }
@@ -43,7 +45,10 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
         stage,
         host: target.address,
         what: `the host holds the data of an earlier etcd member: ${[...new Set(left)].join(", ")}`,
-        advice: `Move the data away if it is no longer in use: etcd would start from it instead of joining. ${unchanged(operation.begunBefore)}`,
+        advice: [
+            "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
+            unchanged(operation.begunBefore),
+        ],
         topic: "configuration-files",
     });
 }

@@ -4,8 +4,7 @@ import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { type FileReference, referencesIn } from "../../adapters/k0s/references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
-import { unchanged } from "../../decide/plans/refusal";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { flagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -126,7 +125,7 @@ function refused({ target, begunBefore }: HostOperation, what: string, advice: s
         stage: "comparing k0s settings",
         host: target.address,
         what,
-        advice: `${advice} ${unchanged(begunBefore)}`,
+        advice: [advice, unchanged(begunBefore)],
         topic: "k0s-settings",
     });
 }

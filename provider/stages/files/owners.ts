@@ -1,7 +1,6 @@
 import type { OwnedPath } from "../../adapters/host/material";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
-import { unchanged } from "../../decide/plans/refusal";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostFile } from "../../model/inputs";
 import type { Installation } from "../operation";
 import { putOn } from "../record-operation";
@@ -30,7 +29,7 @@ export async function refuseUnknownOwners(
         stage,
         host: target.address,
         what: `the host has no ${lacking.join(", no ")}, which must own ${owned.map(({ path }) => path).join(", ")}`,
-        advice: `Create them on this host, then run again. ${unchanged(begunBefore)}`,
+        advice: ["Create them on this host, then run again.", unchanged(begunBefore)],
         topic: "configuration-files",
     });
 }

@@ -4,9 +4,8 @@ import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import { sumOfFile } from "../../adapters/local/file-sum";
 import { readShared } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
-import { LocalFileError, RefusedError } from "../../basics/errors";
+import { LocalFileError, RefusedError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
-import { unchanged } from "../../decide/plans/refusal";
 import { wantedSum } from "../../model/files";
 import { isBundle, partialDirectory, prefetchedBundle, previousBundle } from "../../model/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
@@ -188,9 +187,10 @@ function refuseOthersFiles({ target, begunBefore }: Installation, doing: string,
         stage: doing,
         host: target.address,
         what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
-        advice:
-            "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`. " +
+        advice: [
+            "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
             unchanged(begunBefore),
+        ],
     });
 }
 

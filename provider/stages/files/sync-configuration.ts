@@ -3,9 +3,8 @@ import { configForJoiner } from "../../adapters/k0s/config";
 import { type FileReference, filesNamedIn, isMadeByK0s, referencesIn } from "../../adapters/k0s/references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
-import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, tellConfiguration } from "./configuration-notes";
 import type { HostOperation, Installation } from "../operation";
@@ -247,7 +246,10 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
             stage: STAGE,
             host: target.address,
             what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${named(missing)}`,
-            advice: `Create them on this host or remove the references from the configuration. ${unchanged(begunBefore)}`,
+            advice: [
+                "Create them on this host or remove the references from the configuration.",
+                unchanged(begunBefore),
+            ],
             topic: TOPIC,
         });
     }
@@ -256,7 +258,7 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
             stage: STAGE,
             host: target.address,
             what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${named(different)}`,
-            advice: `Remove them, make them identical, or use other paths in \`k0sConfig\`. ${unchanged(begunBefore)}`,
+            advice: ["Remove them, make them identical, or use other paths in `k0sConfig`.", unchanged(begunBefore)],
             topic: TOPIC,
         });
     }

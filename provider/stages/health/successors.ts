@@ -1,10 +1,9 @@
 /** A healthy node is erased only once a successor can do what it does (safety.md 31). */
 import { Deadline, type Look, waitFor } from "../../basics/deadline";
-import { RefusedError, TimeoutError } from "../../basics/errors";
+import { RefusedError, TimeoutError, unchanged } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { Queues } from "../../basics/queue";
 import { shortList } from "../../basics/text";
-import { unchanged } from "../../decide/plans/refusal";
 import { notPassed, reasonsIn, regressions } from "../../decide/state/health";
 import { describeFault } from "../../decide/state/system-pods";
 import { nodeOf, openness, succeededBy } from "../../decide/workloads/successors";
@@ -101,9 +100,11 @@ function refusal(operation: Leaving, names: readonly string[], { details }: Time
         stage: STAGE,
         host: operation.inputs.host,
         what: `it stays in the cluster, because the new ${names.length > 1 ? "nodes" : "node"} ${list} cannot do its work yet: ${details.what}`,
-        advice:
-            `${unchanged(begunBefore || progress.hostChanged)} Fix ${list} and run \`pulumi up --refresh\`, or revert the change. ` +
+        advice: [
+            unchanged(begunBefore || progress.hostChanged),
+            `Fix ${list} and run \`pulumi up --refresh\`, or revert the change.`,
             `To accept ${list} regardless, run ${overrideCommand(operation, names)}.`,
+        ],
         topic: "system-pods",
     });
 }

@@ -1,6 +1,13 @@
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
-import { CommandError, ConnectionError, HostKeyError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
-import { unchanged } from "../../decide/plans/refusal";
+import {
+    CommandError,
+    ConnectionError,
+    HostKeyError,
+    reasonOf,
+    RefusedError,
+    TimeoutError,
+    unchanged,
+} from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { answer, milestone, onlyWhere, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -35,7 +42,10 @@ async function isRebootRequired({ target, begunBefore }: HostOperation, deadline
         stage: ASKING,
         host: target.address,
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
-        advice: `Install dnf-plugins-core (with dnf5: dnf5-plugins), or set \`maintenance.reboot\` to "always" or "never". ${unchanged(begunBefore)}`,
+        advice: [
+            'Install dnf-plugins-core (with dnf5: dnf5-plugins), or set `maintenance.reboot` to "always" or "never".',
+            unchanged(begunBefore),
+        ],
     });
 }
 

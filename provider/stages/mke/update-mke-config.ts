@@ -1,7 +1,6 @@
 import { addHost, type DecideHosts } from "../../decide/mke/mke-hosts";
-import { unchanged } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { type Effect, RefusedError, unchanged } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { untilReleaseReady } from "./scale-mke";
 import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage, withWarning } from "../stage";
@@ -75,7 +74,8 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
                     },
                 };
             const change = decide(config.hosts, { ...inputs, peerAddress });
-            if (change.kind === "refuse") throw refusal(operation, change.why, "Only the MkeConfig update remains.");
+            if (change.kind === "refuse")
+                throw refusal(operation, change.why, { effect: "Only the MkeConfig update remains." });
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
             // The wait for a webhook can be long, and this process may have been suspended during it.
             await operation.held.prove();
@@ -86,11 +86,11 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
     });
 }
 
-function refusal({ inputs }: Operation, why: string, state: string): RefusedError {
+function refusal({ inputs }: Operation, why: string, effect: Effect): RefusedError {
     return new RefusedError({
         stage: STAGE,
         host: inputs.host,
         what: why,
-        advice: `${state} Set \`mke.keyPath\`, or correct \`spec.hosts\` (kubectl -n mke edit mkeconfig), and run again.`,
+        advice: [effect, "Set `mke.keyPath`, or correct `spec.hosts` (kubectl -n mke edit mkeconfig), and run again."],
     });
 }

@@ -4,9 +4,8 @@ import { MARKER_PATH } from "../../adapters/host/probe";
 import { encryptionKeysIn, encryptionPathIn } from "../../adapters/k0s/encryption";
 import { textOfFile } from "../../adapters/local/check-file";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { readStartupConfig } from "../../cluster/startup-config";
-import { unchanged } from "../../decide/plans/refusal";
 import { keyConflicts } from "../../model/encryption";
 import { isRestored, RESTORED_OWNER } from "../../model/restore";
 import type { HostOperation } from "../operation";
@@ -55,9 +54,11 @@ export async function requireRestoredKeys(operation: HostOperation): Promise<voi
         host: inputs.host,
         what: `${path} in \`files\` would make data of the restored cluster unreadable`,
         output: conflicts.join("\n"),
-        advice:
-            `${unchanged(begunBefore)} Put ${first} first in the program's file, and run \`pulumi up\` again. ` +
+        advice: [
+            unchanged(begunBefore),
+            `Put ${first} first in the program's file, and run \`pulumi up\` again.`,
             "Afterwards, rotate the keys as usual, restarting the controllers after each step.",
+        ],
     });
 }
 

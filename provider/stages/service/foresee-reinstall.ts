@@ -1,6 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
-import { unchanged } from "../../decide/plans/refusal";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { refuseRenamingRestart } from "../../decide/state/renamed";
 import type { KnownSettings } from "../../model/host";
 import { requireFiles } from "../files/files-in-use";
@@ -40,6 +39,6 @@ function requireSameName({ hostFacts, nodeName, target, begunBefore }: HostOpera
         host: target.address,
         what,
         topic,
-        advice: `${advice} ${unchanged(begunBefore)}`,
+        advice: [advice, unchanged(begunBefore)],
     });
 }

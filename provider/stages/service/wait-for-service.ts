@@ -1,9 +1,8 @@
 import { memberAt } from "../../model/addresses";
 import { countVoters, describeHealth } from "../../decide/plans/plan-common";
 import { majority } from "../../decide/plans/quorum";
-import { unchanged } from "../../decide/plans/refusal";
 import type { Deadline, WaitOptions } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { beginKubeletStart } from "../node/wait-for-kubelet";
@@ -83,7 +82,7 @@ async function requireQuorumWithout(operation: HostOperation, deadline: Deadline
         host: operation.target.address,
         what: "etcd would lose its quorum while this controller restarts",
         output: facts.members.map(describeHealth).join("\n"),
-        advice: `Repair the other controllers first. ${unchanged(operation.begunBefore)}`,
+        advice: ["Repair the other controllers first.", unchanged(operation.begunBefore)],
         topic: "quorum",
     });
 }

@@ -1,9 +1,8 @@
 import type { Host } from "../../adapters/host";
 import { DROP_INS, registrySettings } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { unchanged } from "../../decide/plans/refusal";
 import { dropInProblem, isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyWhere, stage } from "../stage";
@@ -35,7 +34,7 @@ export const checkInheritedDropIns = onlyWhere(
                 stage: STAGE,
                 host: target.address,
                 what: isOwn ? problem : `the join would copy a drop-in from ${cluster.helper.address}: ${problem}`,
-                advice: `${unchanged(operation.begunBefore)} ${fix}`,
+                advice: [unchanged(operation.begunBefore), fix],
                 topic: "upgrade-refused",
             });
         }

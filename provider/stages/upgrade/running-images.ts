@@ -1,9 +1,8 @@
 import { imagesInBundle } from "../../adapters/local/bundle-images";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { expectsKubeProxyImage, lacksKubeProxy, runningKubeProxy } from "../../decide/host/upgrade-images";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { unchanged } from "../../decide/plans/refusal";
 import { flagValue } from "../../model/flags";
 import { bundlesOf, imagesDirectory, isBundle } from "../../model/image-bundles";
 import { isSameKubernetes } from "../../model/k0s-version";
@@ -40,7 +39,10 @@ export const checkRunningImages = onlyWhere(
                 stage: STAGE,
                 host: target.address,
                 what,
-                advice: `${unchanged(operation.begunBefore)} List the bundles of both ${from} and ${to} in \`files\`, under different names in ${imagesDirectory(inputs)}.`,
+                advice: [
+                    unchanged(operation.begunBefore),
+                    `List the bundles of both ${from} and ${to} in \`files\`, under different names in ${imagesDirectory(inputs)}.`,
+                ],
                 topic: "upgrade-refused",
             });
         },

@@ -1,8 +1,7 @@
 /** Keeps a removal from giving up the only copy of an application's data (safety.md 38). */
 import type { Kube } from "../../adapters/kube";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, unchanged } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { unchanged } from "../../decide/plans/refusal";
 import { protectsWorkloads } from "../../decide/workloads/outcomes";
 import { hasCompletePeers } from "../../decide/workloads/recovery";
 import { leavingNames } from "../../decide/workloads/successors";
@@ -110,7 +109,7 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
         throw new RefusedError({
             ...{ stage: STAGE, host: inputs.host, topic: "workloads" },
             what: `it stays in the cluster, because ${shortList(what, undefined, "; ")}`,
-            advice: `${unchanged(operation.begunBefore)} ${advice} ${override}`,
+            advice: [unchanged(operation.begunBefore), advice, override],
         });
     };
     const forbidden = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);
