@@ -3,6 +3,7 @@
  * the images against garbage collection for as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go).
  */
 import { posix } from "node:path";
+import { wantedSum } from "./files";
 import type { NodeInputs } from "./inputs";
 
 export function imagesDirectory({ dataDir }: Pick<NodeInputs, "dataDir">): string {
@@ -17,6 +18,14 @@ export function isBundle(path: string, inputs: Pick<NodeInputs, "dataDir">): boo
 export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">): NodeInputs["files"] {
     if (inputs.role === "controller") return {};
     return Object.fromEntries(Object.entries(inputs.files).filter(([path]) => isBundle(path, inputs)));
+}
+
+/** SHA-256 of the bundles that the previous inputs had under no name. Without all previous checksums, none counts as new. */
+export function newBundleSums(inputs: NodeInputs, previous: NodeInputs): string[] {
+    const known = Object.values(bundlesOf(previous)).map(wantedSum);
+    if (known.length === 0 || known.includes(undefined)) return [];
+    const sums = Object.values(bundlesOf(inputs)).flatMap((file) => wantedSum(file) ?? []);
+    return sums.filter((sum) => !known.includes(sum));
 }
 
 /** While it exists, unfinished uploads go there (upload-begin.sh). k0s does not descend into it, and it is on the same file system as the bundles. */

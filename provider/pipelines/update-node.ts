@@ -21,7 +21,7 @@ import { hasUpgradeHooks } from "../stages/health/node-pods";
 import { hasHook, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
-import { backUpBefore } from "../stages/membership/backup";
+import { backUpBefore, backUpBeforeUpgrade } from "../stages/membership/backup";
 import { cordonNode } from "../stages/node/drain-node";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
@@ -78,7 +78,7 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     ];
 }
 
-const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence }: UpdateContext) => {
+const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, changes }: UpdateContext) => {
     const { kind, clusterFacts } = operation;
     const runsHook = upgrade?.restart === true && isInService(operation) && hasHook(operation, "beforeUpgrade");
     const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
@@ -88,7 +88,7 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence }: U
         runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.requireGoAhead?.()],
         // Before any change to the cluster, so that a restored one has no cordon and no turn in progress.
         upgrade?.isFirst
-            ? step(backUpBefore, "upgrade")
+            ? step(backUpBeforeUpgrade, changes.previous)
             : isOnlyController && disrupts(sequence, "reboot") && step(backUpBefore, "reboot"),
     ];
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { afterEach, describe, it } from "mocha";
 import type { Bag } from "../../provider/model/bag";
 import { newRun } from "../world/support/provider";
@@ -68,6 +69,11 @@ describe("image bundles in an upgrade", function () {
             assert.deepEqual(imagesOn("w1"), ["new"]);
             for (const node of ["c1", "w1"] as const)
                 assert.deepEqual((await world.refresh(node, nodes[node]))["drift"], []);
+            const backups = world.sim.events.filter(({ values }) => values?.["NAME"] === "c1-before-upgrade");
+            assert.deepEqual(
+                backups.map(({ values }) => [values?.["BUNDLES"], values?.["NEW_BUNDLES"]]),
+                [["include", createHash("sha256").update("new").digest("hex")]],
+            );
             const uploads = world.sim.events.filter(({ what, host }) => what === "upload-finish" && host === "w1");
             assert.deepEqual(
                 uploads.map(({ values }) => values?.["TEMPORARY"]?.replace(/[^/]*$/, "")),
@@ -75,6 +81,14 @@ describe("image bundles in an upgrade", function () {
             );
         });
     }
+
+    it("keeps a bundle in the backup that the upgrade only renames", async () => {
+        await updateController({ ...(await start()), ...bundle("b.tar", "old") });
+        assert.deepEqual(
+            world.sim.events.flatMap(({ values }) => values?.["NEW_BUNDLES"] ?? []),
+            [""],
+        );
+    });
 
     it("copies the bundle to a worker that keeps its version", async () => {
         const inputs = { ...(await start()), ...bundle("b.tar", "new") };

@@ -15,6 +15,7 @@ export function backupValues(request: BackupRequest, host: string): ProgramValue
         SPARE: spare,
         FILES: lines(files, host),
         BUNDLES: omitBundles === true ? "omit" : "include",
+        ...(request.newBundles && { NEW_BUNDLES: lines(request.newBundles, host) }),
         MARKER: MARKER_PATH,
         ...(manifest && { MANIFEST: JSON.stringify(manifest) }),
     };

@@ -211,6 +211,8 @@ export interface BackupRequest {
     readonly files: readonly string[];
     /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */
     readonly omitBundles?: boolean;
+    /** SHA-256 of bundles that a restore does not need. Likewise left out, but not listed. */
+    readonly newBundles?: readonly string[] | undefined;
     readonly manifest?: BackupManifest;
 }
 

@@ -25,6 +25,7 @@ export interface BackupMoment {
     readonly when: "before" | "after";
     /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */
     readonly change: "add" | "remove" | "destroy" | "upgrade" | "reboot" | "backup";
+    readonly newBundles?: BackupRequest["newBundles"];
 }
 
 /** Backups around these changes omit the image bundles, which the remaining controllers still have. */
@@ -94,7 +95,7 @@ export async function backUpToDirectory(
 
 async function makeArchive(
     { cluster, log, nodeName }: BackedUp,
-    { when, change }: BackupMoment,
+    { when, change, newBundles }: BackupMoment,
     retention: Pick<BackupRequest, "keep" | "spare">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
@@ -109,6 +110,7 @@ async function makeArchive(
             ...retention,
             files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
+            newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },
         deadline,

@@ -4,6 +4,8 @@ import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
 import { coversJoins, isStillCurrent } from "../../decide/plans/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/backups";
+import { newBundleSums } from "../../model/image-bundles";
+import type { NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { action, milestone, onlyWhere } from "../stage";
 import {
@@ -15,6 +17,8 @@ import {
 } from "./backup-archive";
 import { handOverFirstBackup } from "./backup-handover";
 
+const BEFORE = "pre-operation backup";
+
 type Change = Exclude<BackupMoment["change"], "backup">;
 
 /**
@@ -24,10 +28,25 @@ type Change = Exclude<BackupMoment["change"], "backup">;
 export const backUpBefore = onlyWhere(
     isWanted,
     milestone(
-        "pre-operation backup",
+        BEFORE,
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
             take(operation, { when: "before", change }, deadline),
+    ),
+);
+
+/** Restoring this backup returns to the old version, so it needs the old image bundles but not the upgrade's. */
+export const backUpBeforeUpgrade = onlyWhere(
+    (operation: Operation, _: NodeInputs) => isWanted(operation, "upgrade"),
+    milestone(
+        BEFORE,
+        ({ timeouts }) => timeouts.backup,
+        (operation: Operation, previous: NodeInputs, deadline: Deadline) =>
+            take(
+                operation,
+                { when: "before", change: "upgrade", newBundles: newBundleSums(operation.inputs, previous) },
+                deadline,
+            ),
     ),
 );
 

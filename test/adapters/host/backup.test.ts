@@ -14,6 +14,7 @@ const VALUES = {
     SPARE: "",
     FILES: "",
     BUNDLES: "omit",
+    NEW_BUNDLES: "",
     MARKER: "/run/marker",
 };
 
@@ -227,6 +228,21 @@ ${k0s(`ls /proc/1/root${IMAGES} >/run/seen; cp -a ${IMAGES} /run/content; cd /ru
             assert.equal(sumAfter(marker("8 1000")), SUM);
             const { seen } = backUp({}, WITH_BUNDLE, `cat ${DIRECTORY}/.image-bundles`);
             assert.deepEqual(seen, [`${SUM} 7 1000 ${BUNDLE}`]);
+        });
+
+        it("leaves out only the new bundles before an upgrade, unless they have changed since their upload", () => {
+            const archived = (written: string): string[] => {
+                const marker = JSON.stringify({ files: { [`${IMAGES}/new`]: `${KNOWN} ${written}` } });
+                const prepare = `${WITH_BUNDLE}mount --make-rshared /; echo '${marker}' >/run/marker
+(cd ${IMAGES}; mkdir more; echo 1 >new; echo 2 >.hidden; echo 3 >more/own; touch -d @1000 new)`;
+                const show = `tar -xzOf ${DIRECTORY}/*.gz images/ | sort; cat /run/seen`;
+                return [
+                    ...backUp({ BUNDLES: "include", NEW_BUNDLES: `${"b".repeat(64)}\n${KNOWN}` }, prepare, show).seen,
+                ];
+            };
+            const onHost = ["air gap.tar", "more", "new"];
+            assert.deepEqual(archived("2 1000"), ["2", "3", "layers", ...onHost]);
+            assert.deepEqual(archived("2 999"), ["1", "2", "3", "layers", ...onHost]);
         });
 
         it("needs no free space for bundles that it omits", () => {

@@ -3,6 +3,7 @@
 #      this one included; 0 = this one is fetched and then removed), FILES (paths that k0s.yaml refers to, one a line),
 #      SPARE (path of an archive that stays in addition to those),
 #      BUNDLES (`omit`: leave out DATA_DIR/images), MARKER (path of the marker, which has the checksums of uploaded files),
+#      NEW_BUNDLES (optional; checksums of bundles to leave out in any case, one a line),
 #      MANIFEST (optional; the content of pulumi-mke/manifest.json)
 # out: lines `archive <path>`, `size <bytes>`, `sha256 <hex>`, and `without <path>` for each of FILES that is no file here
 #
@@ -21,18 +22,40 @@ remove_leftovers() {
     rm -f "$DIRECTORY"/.outgoing-* "$DIRECTORY"/.pulumi-mke-upload-*
 }
 
-# without_bundles COMMAND…: runs it in a mount namespace of its own, in which the images directory is empty. `k0s backup` has no
-# option for this, and takes its paths from the running k0s instead of --data-dir. No other process sees the mount, and it ends
-# with the command. As a slave, the namespace does not keep volumes mounted that the host unmounts meanwhile.
+# without_bundles COMMAND…: runs it in a mount namespace of its own, in which the images directory has only the entries that
+# have a placeholder in $work/visible. `k0s backup` has no option for this, and takes its paths from the running k0s instead of
+# --data-dir. No other process sees the mounts, and they end with the command. As a slave, the namespace does not keep volumes
+# mounted that the host unmounts meanwhile.
 without_bundles() {
     # shellcheck disable=SC2016
-    unshare -m --propagation slave sh -c 'mount -o bind "$1" "$2" && shift 2 && exec "$@"' sh "$work/empty" "$images" "$@"
+    unshare -m --propagation slave sh -ec '
+        for kept in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+            [ ! -e "$kept" ] || mount -o bind "$2/${kept##*/}" "$kept"
+        done
+        mount -o rbind "$1" "$2"
+        shift 2
+        exec "$@"' sh "$work/visible" "$images" "$@"
+}
+
+# Creates a placeholder for each entry that is not known to be one of NEW_BUNDLES.
+keep_old_bundles() {
+    for bundle in "$images"/* "$images"/.[!.]* "$images"/..?*; do
+        if [ -d "$bundle" ]; then
+            mkdir "$work/visible/${bundle##*/}" || return 1
+        elif [ -e "$bundle" ]; then
+            sum=$(known_checksum "$bundle")
+            printf '%s\n' "$NEW_BUNDLES" | grep -q -x -F "${sum:-unknown}" || touch "$work/visible/${bundle##*/}" || return 1
+        fi
+    done
 }
 
 # A host that cannot create the namespace gets a complete backup.
-can_omit_bundles() {
-    [ "${BUNDLES:-}" = omit ] && [ -n "$(ls -A "$images/" 2>/dev/null)" ] &&
-        mkdir -p "$work/empty" && chmod "$(stat -L -c %a "$images")" "$work/empty" && without_bundles true 2>/dev/null
+can_hide_bundles() {
+    [ "${BUNDLES:-}" = omit ] || [ -n "${NEW_BUNDLES:-}" ] || return 1
+    [ -n "$(ls -A "$images/" 2>/dev/null)" ] || return 1
+    mkdir -p "$work/visible" && chmod "$(stat -L -c %a "$images")" "$work/visible" || return 1
+    [ "${BUNDLES:-}" = omit ] || keep_old_bundles || return 1
+    without_bundles true 2>/dev/null
 }
 
 # Lines `<sha256> <size> <mtime> <path>`, from the marker and from the previous backup.
@@ -41,14 +64,18 @@ known_checksums() {
     cat "$DIRECTORY/.image-bundles" 2>/dev/null || true
 }
 
+# known_checksum FILE: prints nothing unless the file's size and time match such a line.
+known_checksum() {
+    known_checksums | ENTRY="$(stat -L -c '%s %Y' "$1") $1" awk 'substr($0, 66) == ENVIRON["ENTRY"] { sum = $1 } END { print sum }'
+}
+
 # Lists the omitted bundles in the same format. A copy of the list stays on the host, so a bundle is hashed at most once.
 record_bundles() {
     record=$work/tree/pulumi-mke/image-bundles
-    known=$(known_checksums)
     find "$images/" ! -type d | sort | while IFS= read -r bundle; do
         [ -f "$bundle" ] || continue
         entry="$(stat -L -c '%s %Y' "$bundle") $bundle"
-        sum=$(printf '%s\n' "$known" | ENTRY=$entry awk 'substr($0, 66) == ENVIRON["ENTRY"] { sum = $1 } END { print sum }')
+        sum=$(known_checksum "$bundle")
         [ -n "$sum" ] || sum=$(sha256_of "$bundle")
         printf '%s %s\n' "$sum" "$entry"
     done >"$record"
@@ -61,7 +88,7 @@ space_needed() {
     database=$(stat -c %s "$DATA_DIR/etcd/member/snap/db" 2>/dev/null) || database=0
     set --
     for part in pki manifests images helmhome; do
-        [ "$part" != images ] || [ -z "$omits_bundles" ] || continue
+        [ "$part" != images ] || [ -z "$omits_all_bundles" ] || continue
         [ ! -d "$DATA_DIR/$part" ] || set -- "$@" "$DATA_DIR/$part"
     done
     rest=0
@@ -139,7 +166,7 @@ pack_tree() {
 run_k0s() {
     code=0
     set -- env TMPDIR="$work" "$K0S" backup --data-dir="$DATA_DIR" --save-path=-
-    [ -z "$omits_bundles" ] || set -- without_bundles "$@"
+    [ -z "$hides_bundles" ] || set -- without_bundles "$@"
     "$@" >>"$work/archive" 2>"$work/log" || code=$?
     [ "$code" -eq 0 ] && return 0
     tail -n 12 "$work/log" >&2
@@ -174,11 +201,12 @@ remove_leftovers
 work=$DIRECTORY/.unfinished-$$
 trap 'rm -rf "$work"' EXIT
 trap 'exit 143' HUP INT TERM
-omits_bundles=''
-! can_omit_bundles || omits_bundles=yes
+hides_bundles='' omits_all_bundles=''
+! can_hide_bundles || hides_bundles=yes
+[ "${BUNDLES:-}" != omit ] || omits_all_bundles=$hides_bundles
 require_space
 mkdir -p "$work/tree/pulumi-mke/files"
-[ -z "$omits_bundles" ] || record_bundles
+[ -z "$omits_all_bundles" ] || record_bundles
 [ -z "${MANIFEST:-}" ] || printf '%s\n' "$MANIFEST" >"$work/tree/pulumi-mke/manifest.json"
 take_configuration
 take_unit

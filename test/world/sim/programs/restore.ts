@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { parse } from "yaml";
 import { type Entry, pack } from "../../../../provider/adapters/backup/tar";
@@ -28,6 +29,12 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
     const copy = (path: string, source: string): Entry => entry(path, files.read(source), source);
     const below = (name: string): string[] => filesBelow(files, `${config.dataDir}/${name}`);
     const omits = values.get("BUNDLES") === "omit";
+    const isNew = (path: string): boolean =>
+        values.all["NEW_BUNDLES"]?.includes(
+            createHash("sha256")
+                .update(files.read(path) ?? "")
+                .digest("hex"),
+        ) === true;
     const controlNode = JSON.stringify({ status: { k0sVersion: config.version } });
     const keys: [string, string][] = [[`/registry/autopilot.k0sproject.io/controlnodes/${host.hostName}`, controlNode]];
     if (cluster.store.get(RESOURCES.crds, MKE_CRD) !== undefined)
@@ -47,7 +54,7 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
         entry("pulumi-mke/image-bundles", (omits ? below("images") : []).map((path) => `0 0 0 ${path}\n`).join("")),
         ...values.lines("FILES").flatMap((path) => (files.isFile(path) ? [copy(`pulumi-mke/files${path}`, path)] : [])),
         entry("etcd-snapshot.db", etcdSnapshot({ clusterId: cluster.id, members: cluster.etcd.members, keys })),
-        ...[...below("pki"), ...(omits ? [] : below("images"))].map((path) =>
+        ...[...below("pki"), ...below("images").filter((path) => !omits && !isNew(path))].map((path) =>
             copy(posix.relative(config.dataDir, path), path),
         ),
         entry(REFERENCE, reference),
