@@ -113,12 +113,12 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
         });
     };
     const forbidden = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);
+    const unreplicated = await withoutPeers(cluster.kube, stranded);
     if (forbidden.length > 0)
         refuse(
             forbidden.map(({ what }) => what),
-            howToKeep(forbidden, handover?.isConfigurable === true),
+            howToKeep(forbidden, handover?.isConfigurable === true && unreplicated.length === 0),
         );
-    const unreplicated = await withoutPeers(cluster.kube, stranded);
     if (unreplicated.length === 0) return;
     refuse(
         unreplicated.map(({ what }) => `${what}, and its peers are missing or not Ready`),
@@ -127,14 +127,14 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
     );
 }
 
-/** `drain.deleteLocalData` is advised only if it would permit the removal, which it does not with a zonal volume. */
-function howToKeep(volumes: readonly Stranded[], isConfigurable: boolean): string {
+/** `drain.deleteLocalData` is advised only if it would permit the removal, which it does not for a zonal volume or a single replica. */
+function howToKeep(volumes: readonly Stranded[], canResynchronise: boolean): string {
     if (volumes.every(({ isLocal }) => !isLocal))
         return "Add a node that the volume can attach to, or revert the change.";
     if (volumes.some(({ isLocal }) => !isLocal))
         return "Move the local data, delete its claim and add a node that the other volumes can attach to, or revert the change.";
     const resynchronise = " If the application resynchronises from its peers, set `drain.deleteLocalData: true`.";
-    return `Move the data and delete the claim, or revert the change.${isConfigurable ? resynchronise : ""}`;
+    return `Move the data and delete the claim, or revert the change.${canResynchronise ? resynchronise : ""}`;
 }
 
 /** The volumes whose data no peer could restore. An interrupted drain may have evicted a volume's pod already. */

@@ -49,6 +49,24 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
+        title: "advises drain.deleteLocalData for a replicated application",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            assert.match(await scene.tryUp(REPLACED), /set `drain.deleteLocalData: true`/);
+        },
+    },
+    {
+        title: "does not advise drain.deleteLocalData for a single replica",
+        start,
+        async play(scene) {
+            scene.apps.add({ ...DB, replicas: 1 });
+            const error = await scene.tryUp(REPLACED);
+            assert.match(error, /Move the data/);
+            assert.doesNotMatch(error, /deleteLocalData/);
+        },
+    },
+    {
         title: "advises a fix for each kind if a node has both local and zonal volumes",
         start,
         async play(scene) {
