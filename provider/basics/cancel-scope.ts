@@ -1,4 +1,4 @@
-/** Whether Ctrl-C stops the current operation. It does until the node's first change (safety.md 18). */
+/** Tracks whether Ctrl-C may abort the current operation, which it may until the node's first change (safety.md 18). */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CancelledError } from "./errors";
 
@@ -25,7 +25,7 @@ export function stopIfCancelled(stage: string, { isReversible }: { readonly isRe
     throw new CancelledError({ stage, host: scope.host, what: "the run was cancelled", advice });
 }
 
-/** From here on, the operation runs to its end in spite of Ctrl-C. */
+/** Records that the node has been changed. From here on, the operation completes despite Ctrl-C. */
 export function noteChange(): void {
     const scope = scopes.getStore();
     if (scope !== undefined) scope.hasChanged = true;

@@ -5,12 +5,14 @@ import { requireEngine } from "./engine";
 import { type Advice, LockError, messageOf, TimeoutError } from "./errors";
 import { firstLine } from "./text";
 
-/** A moment after which a step has failed. All times are milliseconds unless a name says otherwise. */
+/** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
 export class Deadline {
     private constructor(
         private readonly at: number,
         private readonly listener: ((seen: string) => void) | undefined,
-        /** The input that sets it, as a person writes it: `timeouts.connect`; undefined where no input does. */
+        /**
+         * The name of the input that sets this deadline, such as `timeouts.connect`. Undefined for a built-in limit.
+         */
         readonly input: string | undefined,
     ) {}
 
@@ -36,12 +38,12 @@ export class Deadline {
         return at < this.at ? new Deadline(at, this.listener, undefined) : this;
     }
 
-    /** The same moment; the listener hears what those who wait until then see meanwhile. */
+    /** Returns the same deadline, with a listener for the progress that is passed to `tell`. */
     heardBy(listener: (seen: string) => void): Deadline {
         return new Deadline(this.at, listener, this.input);
     }
 
-    /** For a wait: what its last look found, in words for a person, without secrets. */
+    /** Reports the last observed state of a wait, for the progress log. The text must not contain secrets. */
     tell(seen: string): void {
         this.listener?.(seen);
     }
@@ -53,29 +55,33 @@ export interface WaitOptions<T> {
     readonly deadline: Deadline;
     /** Shortest pause between two polls. Default 200. */
     readonly interval?: number;
-    /** Default 2000. */
+    /** Longest pause between two polls. Default 2000. */
     readonly maxInterval?: number;
-    /** Looks once. `done` ends the wait; otherwise `seen` says what was found, for the error. */
+    /**
+     * Polls once. `done` completes the wait. Otherwise `seen` describes the current state, for the log and the timeout
+     * error.
+     */
     readonly look: () => Promise<Look<T>>;
     readonly advice?: Advice;
     /** Section of `docs/runbook.md`, for the error. */
     readonly topic?: Topic;
     /**
-     * Waits on although the engine has gone (safety.md 18): what was begun may not be left before its end is seen. Default:
-     * such a wait ends soon, with an EngineGoneError; the next run waits again.
+     * Keeps waiting after Ctrl-C or after the Pulumi engine has exited, because the outcome of the change must be
+     * observed (safety.md 18). By default, the engine's exit aborts the wait with an EngineGoneError, and the next run
+     * waits again.
      */
     readonly seesItThrough?: true;
-    /** Ctrl-C aborts a wait with a CancelledError until the node's first change. This extends that to a change that the caller rolls back. */
+    /** Lets Ctrl-C abort the wait even after the node's first change, because the caller rolls that change back. */
     readonly isReversible?: boolean;
 }
 
-/** `topic`: of what was seen, for the error, where no other one is given. */
+/** The result of one poll. `topic`: the runbook section for the timeout error, unless the wait specifies its own. */
 export type Look<T> = { readonly done: T } | { readonly seen: string; readonly topic?: Topic | undefined };
 
 /**
- * Looks until the state is there. At the deadline it fails with what was last found; looks that failed since then are told
- * besides, but not one that only the deadline cut short. A look that throws ends the wait, except with a retryable error, which
- * counts as "not yet". A lost lock is none of those.
+ * Polls until the result is `done`. A retryable error counts as "not yet"; a lost lock or any other error aborts the
+ * wait. The timeout error reports the last observed state and any later failure, unless the deadline itself caused that
+ * failure.
  */
 export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     const { deadline } = options;
@@ -98,7 +104,10 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     }
 }
 
-/** A pause adds at most a twentieth to the wait, unless polls are slow: a busy host or API server is left alone for as long as it took. */
+/**
+ * Pauses for 5% of the time waited so far, or for as long as the last poll took, so that a busy server is polled less
+ * often.
+ */
 export function pollInterval(
     { waited, lastPoll }: { readonly waited: number; readonly lastPoll: number },
     { interval = 200, maxInterval = 2000 }: Pick<WaitOptions<unknown>, "interval" | "maxInterval"> = {},
@@ -121,7 +130,7 @@ export function throttled(
     };
 }
 
-/** What the last look that answered found, and how the last one after it failed. */
+/** The result of the last successful poll, and the latest failure since then. */
 interface LastSeen {
     readonly found?: string;
     readonly topic?: Topic | undefined;
@@ -151,16 +160,16 @@ function timedOut<T>({ stage, host, advice, topic }: WaitOptions<T>, last: LastS
     return new TimeoutError({ stage, host, what, advice, topic: topic ?? last.topic });
 }
 
-/** setTimeout fires at once for anything longer. */
+/** setTimeout fires immediately for any longer delay. */
 const LONGEST_TIMER = 2 ** 31 - 1;
 
-/** The promise's outcome, or the error `onTimeout` makes if the deadline comes first. */
+/** Awaits the promise, or throws the result of `onTimeout` if the deadline passes first. */
 export async function before<T>(deadline: Deadline, promise: Promise<T>, onTimeout: () => Error): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const expiry = new Promise<never>((_, reject) => {
         timer = setTimeout(() => reject(onTimeout()), timerLength(deadline));
     });
-    // Whoever loses the race may still fail later; nobody would be listening.
+    // Avoid an unhandled rejection if the promise fails after the timeout.
     promise.catch(() => undefined);
     try {
         return await Promise.race([promise, expiry]);
@@ -169,7 +178,7 @@ export async function before<T>(deadline: Deadline, promise: Promise<T>, onTimeo
     }
 }
 
-/** What is left of a deadline, as milliseconds that a timer takes. */
+/** The remaining milliseconds, capped at the maximum that setTimeout accepts. */
 export function timerLength(deadline: Deadline): number {
     return Math.min(deadline.remaining, LONGEST_TIMER);
 }

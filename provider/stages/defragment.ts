@@ -23,13 +23,12 @@ export interface MemberAccess {
 }
 
 export interface Defragmentation {
-    /** At least one. */
     readonly access: readonly [MemberAccess, ...MemberAccess[]];
     /** etcd has a NOSPACE alarm. */
     readonly isFull: boolean;
-    /** For each member. */
+    /** The time limit for each member. */
     readonly seconds: number;
-    /** Fails unless the next member may go down. */
+    /** Called before each member is defragmented. Throws to abort. */
     readonly proceed: () => Promise<void>;
     readonly log: Log;
 }
@@ -45,7 +44,8 @@ export interface DefragReport {
 export async function defragmentMembers(request: Defragmentation): Promise<DefragReport> {
     const { access, isFull, seconds, proceed, log } = request;
     const done = new Map<bigint, DefragReport["members"][number]>();
-    // The API server's own compaction needs a write, so a full etcd keeps its history. Writes are down, so the revision stands still.
+    // A full etcd must be compacted here, because the API server's compaction needs a write. Without writes, the
+    // revision is stable.
     const revision = isFull ? (await access[0].etcd.usage()).revision : undefined;
     for (;;) {
         const { members, next } = await decide(request, new Set(done.keys()));
@@ -73,7 +73,7 @@ export async function defragmentMembers(request: Defragmentation): Promise<Defra
     }
 }
 
-/** After the first member, waits for the cluster to recover before it refuses. */
+/** Selects the next member. Once a member has been defragmented, gives the cluster time to recover before refusing. */
 async function decide(
     { access, isFull }: Defragmentation,
     done: ReadonlySet<bigint>,
@@ -107,7 +107,7 @@ async function decide(
     }
 }
 
-/** A member that is still over its quota rejects the next write, and raises the alarm again. */
+/** Clears NOSPACE, then tests a write on each member: a member that is still over its quota raises the alarm again. */
 async function clearAlarm({ access }: Defragmentation): Promise<void> {
     await access[0].etcd.clearSpaceAlarms();
     try {

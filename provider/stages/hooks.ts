@@ -28,7 +28,7 @@ const FROM_STATE =
     "again.";
 const IN_COMPONENT = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 
-/** Before the first change of a join. */
+/** Runs before the first change of a join. */
 export const runBeforeAdd = onlyWhere(
     names("beforeAdd"),
     milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
@@ -36,7 +36,7 @@ export const runBeforeAdd = onlyWhere(
     ),
 );
 
-/** The join is over only after them: where one fails, the next run comes to them again. */
+/** Runs before the join is marked complete, so the next run repeats a failed hook. */
 export const runAfterAdd = onlyWhere(
     names("afterAdd"),
     milestone("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
@@ -44,7 +44,7 @@ export const runAfterAdd = onlyWhere(
     ),
 );
 
-/** Before the first change of a removal. `begunBefore`: an earlier run of it did not end. */
+/** Runs before the first change of a removal. `begunBefore`: an earlier attempt was interrupted. */
 export const runBeforeRemove = onlyWhere(
     names("beforeRemove"),
     stage(
@@ -55,7 +55,7 @@ export const runBeforeRemove = onlyWhere(
     ),
 );
 
-/** While our marker is still there, by which the next run comes to them again where one fails. */
+/** Runs before the host's marker is deleted, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyWhere(
     names("afterRemove"),
     milestone("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
@@ -96,7 +96,7 @@ export const runAfterStart = onlyWhere(
     ),
 );
 
-/** What to say where they are left out: on a host that does not answer or is not ours nothing is done, this neither. */
+/** The log message for removal hooks that are skipped because the host is unreachable or not owned by this resource. */
 export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     const skipped = (["beforeRemove", "afterRemove"] as const).filter((hook) => hooks[hook].length > 0);
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];

@@ -14,9 +14,12 @@ import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
 import type { Handover } from "../model/handover";
 
-/** What a pipeline works with: one node, one cluster, the lock that is held, and the facts the decision was made on. */
+/**
+ * The context that all stages of an operation share: the node, its cluster, the held lock, and the facts behind the
+ * plan.
+ */
 export interface Operation {
-    /** Unique; in the lock, the marker and the annotations (safety.md 11). */
+    /** A unique ID, recorded in the lock, the host's marker file and the annotations (safety.md 11). */
     readonly id: string;
     readonly kind: NodeKind;
     readonly inputs: NodeInputs;
@@ -27,22 +30,22 @@ export interface Operation {
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
-    /** Something was changed on this node before: by an earlier run of ours that did not end, or by the first half of a rebuild. */
+    /** The node has already been changed, by an interrupted run or by the removal half of a rebuild. */
     readonly begunBefore: boolean;
     /** Ownership token of the resource (safety.md 6). */
     readonly token: string;
     readonly progress: Progress;
     /** Shared by all operations of this run on this cluster. */
     readonly backups: RunBackups;
-    /** It removes or replaces a dead node: other broken nodes do not block it (safety.md 25). */
+    /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
     readonly isRepair?: boolean;
-    /** It may remove this node only while it is provably dead (safety.md 25). */
+    /** The operation may remove this node only while it is provably dead (safety.md 25). */
     readonly presumedDead?: KnownNode | undefined;
-    /** Runs the action while no more nodes of the cluster drain than `drain.concurrency` allows (safety.md 21). */
+    /** Runs the action once a drain slot is free under `drain.concurrency` (safety.md 21). */
     readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
     /** Refuses if the run was cancelled during the checks. Call only before the node's first change. */
     readonly requireGoAhead?: () => void;
-    /** Runs an action that takes the node away while no more of its pool are away than `pool.maxUnavailable` allows (safety.md 21). */
+    /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
     readonly departures: () => Departures;
     /** The host of another Node, if this run has its credentials. */
@@ -51,40 +54,40 @@ export interface Operation {
     readonly accepted?: readonly string[];
     /** Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a delete. */
     readonly hasSecretCommands?: boolean | undefined;
-    /** Set for a delete. */
+    /** Which nodes take over this node's workloads. Set only for a delete. */
     readonly handover?: Handover | undefined;
-    /** Set for a delete, which runs the stored hooks: those of the program that may replace one that fails. */
+    /** The current program's hooks. A delete runs the hooks from the state, and may fall back to these if one fails. */
     readonly currentHooks?: Partial<HookInputs> | undefined;
 }
 
-/** What has happened so far. */
+/** Mutable state that the stages update as the operation runs. */
 export interface Progress {
     /** The operation may have changed the node or the cluster. */
     begun: boolean;
     /** Although it has begun, the operation can start over through another helper if it loses the connection. */
     isResumable?: boolean;
     /**
-     * Something was written to the host: the marker is the first. A `create` that failed before left nothing behind, and is reported
-     * without keeping the resource in state.
+     * The host has been written to, starting with its marker. A `create` that fails earlier has left nothing behind, so
+     * its resource is not kept in the state.
      */
     hostChanged: boolean;
-    /** The k0s program on the host is one we put there; a removal takes it away again. */
+    /** pulumi-mke installed the k0s binary, so a removal deletes it. */
     installedBinary: boolean;
-    /** How this operation makes the machine a node, where it does; for state and the log. */
+    /** Whether this operation adopts, joins or rebuilds the node, for the state and the log. */
     origin?: Origin;
-    /** What of the program's settings its service has, once this operation knows: for the next marker. */
+    /** The managed flags and environment that the service now has. Saved with the next write of the marker. */
     given?: Pick<HostMarker, "flags" | "environment">;
-    /** The program's files as the marker notes them, once this operation has written or removed one. */
+    /** The marker's entries for the `files` input, once this operation has written or removed a file. */
     files?: NonNullable<HostMarker["files"]>;
     /** The maintenance record in the marker, once this operation has changed it. */
     maintenance?: MaintenanceRecord;
-    /** The etcd member that joins, once it was seen; for state, where a join does not get to its end. */
+    /** The joining etcd member, once observed. Stored in the state if the join does not complete. */
     memberId?: bigint;
-    /** The node's health before its first change, for the proof and the next marker. */
+    /** The node's health before its first change. Saved in the marker, and compared with its health afterwards. */
     baseline?: NodeHealth;
-    /** The turn has completed, so the next marker has no baseline. */
+    /** The change is complete and verified, so the next write of the marker drops the baseline. */
     isProven?: true;
-    /** The result of the latest proof. */
+    /** The result of the latest health checks. */
     health?: NodeHealth;
     kubeletStart?: KubeletStart;
     /** When a successor last passed its checks, on the clock of `performance.now()`. */
@@ -93,7 +96,7 @@ export interface Progress {
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
-    /** What the marker says of it, once this operation has written one: the operation and what we put on the host. */
+    /** The operation record and managed paths that this operation last wrote to the marker. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
 }
 
@@ -101,11 +104,11 @@ export function newProgress(installedBinary = false): Progress {
     return { begun: false, hostChanged: false, installedBinary };
 }
 
-/** An operation whose host answers. */
+/** An operation whose host is reachable. */
 export interface HostOperation extends Operation {
     readonly target: Host;
     readonly hostFacts: HostFacts;
-    /** Its checks report what they find now, instead of waiting. */
+    /** Checks report the current state instead of waiting for it to improve. */
     readonly isDryRun?: boolean;
     /** No record has the node's name yet, so its join may start over under another one. */
     readonly mayRename?: boolean;
@@ -117,7 +120,7 @@ export interface HostOperation extends Operation {
     readonly directories?: Directories | undefined;
 }
 
-/** What of an operation is about its machine alone, also where there is no cluster any more. */
+/** The part of an operation that needs only the host, and so remains usable after the cluster is destroyed. */
 export interface Machine extends Pick<
     HostOperation,
     "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts" | "hasSecretCommands" | "currentHooks"

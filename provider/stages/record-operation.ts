@@ -15,13 +15,13 @@ import { COMMAND_SECONDS } from "./timing";
 
 const RECORDING = "recording the operation";
 
-/** A controller that joins is none that has gone, whatever was noted of an earlier one at its addresses. */
+/** Records the join, and clears the removal record of any earlier controller at the same addresses. */
 export const recordJoin = stage(RECORDING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     await write(operation, { host: operation, record: recordOf(operation, "add") }, deadline);
     if (operation.kind === "controller") await forgetRemoved(operation);
 });
 
-/** `host`: undefined where it is not touched. */
+/** `host` is undefined if the removal does not change the host. */
 export const recordRemoval = stage(
     RECORDING,
     COMMAND_SECONDS,
@@ -42,7 +42,7 @@ export const withdrawRemoval = stage(
     { belongsTogether: true },
 );
 
-/** The host's record says besides what its k0s may have been given; the lock's does not: settings may hold secrets. */
+/** The k0s settings are recorded only on the host, not in the lock's Lease, because they may contain secrets. */
 export const recordReinstall = stage(
     RECORDING,
     COMMAND_SECONDS,
@@ -51,8 +51,8 @@ export const recordReinstall = stage(
 );
 
 /**
- * Writes what is about to happen into the lock before the first change, so that a killed operation is recognised as ours
- * and finished or undone by the next one (safety.md 11), and then into the host's marker.
+ * Records the operation before its first change, in the lock and then in the host's marker. If it is killed, the next
+ * run can then recognise it and finish or roll it back (safety.md 11).
  */
 async function write(
     operation: Operation,
@@ -70,15 +70,18 @@ interface Recording {
     readonly onHost?: OperationRecord;
 }
 
-/** What an interrupted operation on this very node left in the lock is ours to end: it goes from the lock when we succeed. */
+/**
+ * Takes over the lock's record of an interrupted operation on this node, so that it is cleared when this operation
+ * succeeds.
+ */
 async function takeOverRecord({ held, inputs }: Installation): Promise<void> {
     const { found } = held;
     if (found?.owner === inputs.owner && found.target === inputs.host) await held.record(found);
 }
 
 /**
- * Writes the record into the host's marker, with owner and token: from here on the machine is ours (safety.md 4, 6). Without a record
- * the operation has done all it was about, and so is whatever was interrupted before it.
+ * Writes the host's marker with this resource's owner and token, which claims the machine (safety.md 4, 6). An
+ * undefined `record` marks this operation, and any interrupted earlier one, as complete.
  */
 export async function markHost(
     operation: Installation,
@@ -89,7 +92,7 @@ export async function markHost(
     if (record === undefined) await takeOverRecord(operation);
     noteChange();
     const wasChanged = progress.hostChanged;
-    // Where the end of the writing is not seen, the marker may be there.
+    // Set this first, because the write may succeed even if its response is lost.
     progress.hostChanged = true;
     const put = putOn(operation);
     try {
@@ -130,18 +133,21 @@ function givenTo(operation: Installation): Pick<HostMarker, "flags" | "environme
     return operation.progress.given ?? ownMarker(operation) ?? {};
 }
 
-/** What another owner gave it, or an earlier node on this host had, is none of ours. */
+/** The host's marker, unless it belongs to another resource or to an earlier node on this host. */
 function ownMarker({ hostFacts, token }: Installation): HostMarker | undefined {
     const marker = markerOf(hostFacts);
     return marker?.token === token ? marker : undefined;
 }
 
-/** The program's files that we wrote, in this operation or before it, as the marker has them. */
+/** The marker's entries for the `files` input, including those that this operation has written. */
 export function filesNoted(operation: Installation): NonNullable<HostMarker["files"]> {
     return operation.progress.files ?? ownMarker(operation)?.files ?? {};
 }
 
-/** For the next marker: what of the program's settings its service has by now, so that a later look sees what was taken out. */
+/**
+ * Reads which managed flags and variables the service now has. The marker stores them, so that a refresh can detect
+ * their removal.
+ */
 export async function noteSettings(
     { target, kind, inputs, progress }: Installation,
     deadline: Deadline,
@@ -152,19 +158,19 @@ export async function noteSettings(
     const found = await target.probe({ dataDir, k0sPath: k0s.installPath }, deadline);
     progress.given = {
         flags: givenFlags(found.units[kind]?.args ?? [], installFlags),
-        // An adopted node does not have them yet.
+        // An adopted node may not have the program's environment yet.
         ...defined({ environment: found.environment === environment ? environment : undefined }),
     };
 }
 
-/** What we put on the host so far, in this operation or before it. */
+/** The files, directories and other items that pulumi-mke has created on the host, in this operation or earlier. */
 export function putOn({ progress, hostFacts }: Machine): PutOnHost | undefined {
     return progress.marked === undefined ? markerOf(hostFacts)?.put : progress.marked.put;
 }
 
 /**
- * Notes in the marker what is about to be put on the host, so that it is found and taken away again whatever happens now.
- * Nothing is written where all of it is noted already.
+ * Records items in the marker before they are created, so that a removal finds them even after an interruption. Skips
+ * the write if all are already recorded.
  */
 export async function notePut(operation: Installation, more: Partial<PutOnHost>, deadline: Deadline): Promise<void> {
     const before = putOn(operation) ?? NOTHING_PUT;
@@ -172,7 +178,10 @@ export async function notePut(operation: Installation, more: Partial<PutOnHost>,
     if (JSON.stringify(put) !== JSON.stringify(before)) await noteAgain(operation, put, deadline);
 }
 
-/** The same for files of the program: `files` are all that we wrote by then; `gone`: paths where nothing of ours is any more. */
+/**
+ * Like `notePut`, for the `files` input. `files`: the complete new list of entries. `gone`: paths that were
+ * deleted.
+ */
 export async function noteFiles(
     operation: Installation,
     files: NonNullable<HostMarker["files"]>,
@@ -207,7 +216,7 @@ function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
     };
 }
 
-/** The marker as it is, with the operation that it says, but for that. */
+/** Rewrites the marker with these managed items, and keeps its operation record. */
 async function noteAgain(operation: Installation, put: PutOnHost | undefined, deadline: Deadline): Promise<void> {
     const { progress, hostFacts } = operation;
     const record = progress.marked === undefined ? markerOf(hostFacts)?.operation : progress.marked.record;

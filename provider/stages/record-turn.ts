@@ -1,4 +1,7 @@
-/** The record of a turn: the baseline in the host's marker, and the annotations that hold the other nodes back (safety.md 36). */
+/**
+ * Records a node's turn in a rollout: its previous health in the host's marker file, and annotations that block other
+ * nodes' updates until it has recovered (safety.md 36).
+ */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
 import { annotatedObject, ownUnfinishedWork } from "../decide/state/unfinished-turn";

@@ -19,7 +19,7 @@ import { type Entry, pack, unpack } from "./tar";
 
 const CONFIG = "k0s.yaml";
 const FILES = "pulumi-mke/files/";
-/** The upload is compressed faster, and so less tightly, than a backup. */
+/** How much larger than the backup file the upload may be, because it is compressed at a lower level. */
 const UPLOAD_GROWTH = 1.5;
 const REQUIRED = [SNAPSHOT, CONFIG, "pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/etcd/ca.crt", "pki/etcd/ca.key"];
 
@@ -29,9 +29,9 @@ export interface Archive {
     readonly config: unknown;
     /** The ClusterConfig object, which overrides the cluster-wide part of k0s.yaml under `--enable-dynamic-config`. */
     readonly dynamicConfig: unknown;
-    /** The flags of its service; none in an archive that `k0s backup` wrote by itself. */
+    /** The backed-up controller's service flags. Empty for a plain `k0s backup` archive. */
     readonly flags: readonly string[];
-    /** The files that k0s.yaml refers to and their directories, by absolute path, outer ones first. */
+    /** The files that k0s.yaml refers to, and their directories, by absolute path, parents first. */
     readonly files: readonly Entry[];
     /** The image bundles, by their path below the data directory. */
     readonly bundles: readonly Entry[];
@@ -139,7 +139,7 @@ function manifestIn(text: string): BackupManifest | undefined {
     return { version, clusterId, caFingerprint, k0sVersion };
 }
 
-/** A parser's own message may quote the text. */
+/** Replaces the parser's error, which may quote secrets from the file. */
 function parsed(name: string, parse: () => unknown): unknown {
     try {
         return parse();

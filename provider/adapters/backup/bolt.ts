@@ -42,7 +42,10 @@ export class Bolt {
         for (const [key, value] of this.walk(page)) yield [key, value.bytes];
     }
 
-    /** The file with this content in the bucket. It is appended, so no page that is in use moves. */
+    /**
+     * Returns a copy of the database with the bucket's content replaced. The new page is appended, so no existing page
+     * moves.
+     */
     withBucket(bucket: string, pairs: readonly Pair[]): Chunked {
         const { file, pageSize } = this;
         const meta = Buffer.from(this.meta.bytes);

@@ -1,13 +1,13 @@
 const CHUNK = 1 << 20;
 
-/** Content that may be too large for a Buffer. A Buffer is one too. */
+/** Random access to content that may be too large for memory. A Buffer satisfies this interface. */
 export interface Bytes {
     readonly length: number;
-    /** Offsets are not negative. */
+    /** Offsets must not be negative. */
     subarray(start: number, end: number): Buffer;
 }
 
-/** Content that can only be read from its start. */
+/** Content that can only be read sequentially. */
 export interface Chunked {
     readonly length: number;
     chunks(): Iterable<Buffer>;

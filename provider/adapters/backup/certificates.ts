@@ -8,8 +8,9 @@ export interface ServedNames {
 }
 
 /**
- * The certificates and keys to leave out, so that k0s issues new ones. It reissues at every start only what comes from a CA with its
- * default name, and from 1.35 on also from a custom `ca.crt`. A certificate of any other issuer is the administrator's, and stays.
+ * Lists the certificates and keys to omit from the restore, so that k0s reissues them for the new addresses. k0s
+ * replaces an existing certificate at startup only if its CA has the default name or, from 1.35, is a custom `ca.crt`.
+ * A certificate that the cluster's CAs did not sign is managed by the administrator, and is kept.
  */
 export function staleCertificates(
     read: (path: string) => Buffer,

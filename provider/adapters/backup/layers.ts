@@ -3,7 +3,7 @@ import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { AGE_HEADER, ARMOR_HEADER, decryptWithPassphrase, withoutArmor } from "../local/age";
 
-/** The cause of a failure that does not mean that the archive is damaged. */
+/** The archive may be intact, but its format is unsupported or its passphrase is missing. */
 export class UnreadableArchive extends Error {}
 
 const HEAD = 512;

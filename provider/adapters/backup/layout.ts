@@ -1,4 +1,4 @@
-/** Undoes what unpacking a backup and packing it again does to its paths and owners. */
+/** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
 import { referencesIn } from "../k0s/references";
 import { treeOf } from "../tree";
@@ -6,7 +6,10 @@ import type { Entry } from "./tar";
 
 export const SNAPSHOT = "etcd-snapshot.db";
 
-/** Entries by their path below the snapshot's directory, each after its parents: `k0s restore` creates no directory by itself. */
+/**
+ * Makes paths relative to the snapshot's directory, and lists each entry after its parent directories, because `k0s
+ * restore` does not create missing parents.
+ */
 export function normalized(entries: readonly Entry[]): Entry[] {
     if (entries.some(({ path }) => /^\/|(^|\/)\.\.(\/|$)/.test(path)))
         throw new Error("it has a path outside its root");
@@ -32,19 +35,22 @@ export function normalized(entries: readonly Entry[]): Entry[] {
     return [...byPath.values()];
 }
 
-/** The packer's umask may have hidden what k0s's components must read. */
+/** Assigns the entry to root, and restores the read permissions that the repacking user's umask may have removed. */
 function disowned(entry: Entry): Entry {
     const isPublic = /\.(crt|pub)$/.test(entry.path);
     const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
     return { ...entry, user: "root", group: "root", mode };
 }
 
-/** A private file that has lost its owner's name goes to the component that reads it. `entry.path` is absolute. */
+/**
+ * Assigns a file that is not world-readable, and whose owner is root or numeric, to the user of the component that
+ * reads it. For example, an EncryptionConfiguration goes to `kube-apiserver`. `entry.path` must be absolute.
+ */
 export function withReader(entry: Entry, config: unknown): Entry {
     const isNameless = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
     const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
     if (!isPrivate || !isNameless(entry.user) || !isNameless(entry.group)) return entry;
-    // A file that k0s.yaml does not name itself is named by one of the API server's.
+    // If k0s.yaml does not refer to the file directly, one of the API server's configuration files does.
     const from = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const [, field, user] = READERS.find(([section]) => from.startsWith(section)) ?? [];
     if (field === undefined) return entry;

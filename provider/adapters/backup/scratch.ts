@@ -52,7 +52,7 @@ export class Scratch implements Store {
         return this.cipherAt(position).update(encrypted);
     }
 
-    /** Counter mode can start at any offset, and decrypts as it encrypts. */
+    /** AES-CTR can start at any offset, and the same operation both encrypts and decrypts. */
     private cipherAt(position: number): Cipher {
         const counter = Buffer.alloc(BLOCK);
         counter.writeBigUInt64BE(BigInt(Math.floor(position / BLOCK)), 8);

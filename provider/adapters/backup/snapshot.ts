@@ -17,7 +17,7 @@ const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 const KUBE_SYSTEM = "/registry/namespaces/kube-system";
 const CONTROL_NODES = "/registry/autopilot.k0sproject.io/controlnodes/";
 const SECRETS = "/registry/secrets/";
-/** Bytes of an encrypted value that hold the name of its key. */
+/** How many leading bytes of an encrypted value are kept, to read the name of its encryption key. */
 const ENCRYPTION_PREFIX = 300;
 const NODES = "/registry/minions/";
 const DYNAMIC_CONFIG = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
@@ -26,7 +26,7 @@ const MKE_CRD = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkecon
 export interface SnapshotFacts {
     /** Hexadecimal SHA-256. */
     readonly id: string;
-    /** Of the last write or compaction. */
+    /** The revision of the last write or compaction. */
     readonly revision: bigint;
     /** undefined if namespaces are encrypted at rest. */
     readonly clusterId: string | undefined;
@@ -120,7 +120,10 @@ function bytesToKeep(key: string): number | undefined {
     return key.startsWith(SECRETS) ? ENCRYPTION_PREFIX : undefined;
 }
 
-/** Bootstrap tokens come last, because the restored cluster deletes those that have expired. */
+/**
+ * Picks one Secret per encryption key, to test decryption after the restore. Avoids bootstrap tokens if possible,
+ * because the restored cluster deletes expired ones.
+ */
 function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
     const samples = new Map<string, SecretSample>();
     for (const [path, value] of secrets) {

@@ -49,7 +49,10 @@ export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, s
     return entries;
 }
 
-/** A gzipped archive. Each chunk is a gzip member, as the two parts of a backup are. */
+/**
+ * Writes a gzipped tar archive. Each chunk is compressed separately; a backup also consists of concatenated gzip
+ * members.
+ */
 export function* pack(entries: readonly Entry<Bytes | Chunked>[]): Generator<Buffer> {
     for (const { path, mode, user, group, modified, content } of entries) {
         const size = content?.length ?? 0;

@@ -4,7 +4,10 @@ import { rawArgsIn } from "../../model/raw-args";
 const FLAG = "quota-backend-bytes";
 const DEFAULT_QUOTA = 2 * 1024 ** 3;
 
-/** Bytes, by a controller's k0s.yaml. As in etcd, 0 selects the default and a negative value disables the quota. */
+/**
+ * etcd's quota in bytes, from a controller's k0s.yaml. As in etcd, 0 selects the default and a negative value disables
+ * the quota.
+ */
 export function etcdQuotaOf(config: unknown): number {
     const { extraArgs, rawArgs } = treeOf(treeOf(treeOf(treeOf(config)["spec"])["storage"])["etcd"]);
     const raw = rawArgsIn(rawArgs).filter(({ name }) => name === FLAG);

@@ -1,17 +1,20 @@
-/** Entries of `spec.api.sans` that belong to one controller. An annotation in its k0s.yaml tells them from the cluster's. */
+/**
+ * Manages the host-specific entries of `spec.api.sans`. An annotation in k0s.yaml distinguishes them from cluster-wide
+ * entries.
+ */
 import { isIP } from "node:net";
 import { DNS_NAME, normalAddress, shareAddress } from "../../model/addresses";
 import { textOf } from "../../model/bag";
 import { type Tree, treeOf } from "../tree";
 
 const ANNOTATION = "pulumi-mke/host-sans";
-/** In every certificate. */
+/** k0s includes these names in every API server certificate. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
 /** The entry that a host needs to be reached as `name`, if any: k0s adds the addresses of its interfaces itself. */
 export function sansFor(name: string, addresses: readonly string[]): string[] {
     const san = normalAddress(name);
-    // k0s does not start with any other entry.
+    // k0s fails to start if a SAN is neither an IP address nor a DNS name.
     const isValid = isIP(san) !== 0 || DNS_NAME.test(san);
     return isValid && !shareAddress([san], [...addresses, ...LOOPBACK]) ? [san] : [];
 }
@@ -26,7 +29,7 @@ export function hostSansIn(config: Tree): string[] {
     return typeof marked === "string" ? sansIn(config).filter((san) => marked.split(",").includes(san)) : [];
 }
 
-/** Replaces the host's own entries. A name that the cluster lists anyway remains the cluster's. */
+/** Replaces the host-specific SANs. A name that is already a cluster-wide SAN is not marked as host-specific. */
 export function withHostSans(config: Tree, names: readonly string[]): Tree {
     const before = hostSansIn(config);
     const shared = sansIn(config).filter((san) => !before.includes(san));

@@ -2,7 +2,7 @@ import { valuesOf } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
 import { treeOf } from "../tree";
 
-/** `args` are a controller's. */
+/** Reads the image settings from a controller's k0s.yaml and service arguments. */
 export function imageSettingsOf(config: unknown, args: readonly string[]): ImageSettings {
     const { images, network } = treeOf(treeOf(config)["spec"]);
     const disabled = valuesOf(args, "--disable-components").flatMap((list) => list.split(","));

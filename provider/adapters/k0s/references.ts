@@ -123,7 +123,7 @@ function collectInner(value: unknown, paths: Set<string>): void {
     if (value["kind"] === "AdmissionConfiguration") collectPlugins(value["plugins"], paths);
     for (const [key, inner] of Object.entries(value)) {
         if (!INNER_FIELDS.has(key)) collectInner(inner, paths);
-        // The same names hold PEM text in other places.
+        // These fields can also hold inline PEM text, which is not a path.
         else if (typeof inner === "string" && /^[^\s]+$/.test(inner)) paths.add(inner);
     }
 }

@@ -7,7 +7,7 @@ const MOST_BYTES = 2 ** 29;
 
 export interface StoredResource {
     readonly urn: string;
-    /** Its output of that name, as stored. */
+    /** The resource's stored `host` output. */
     readonly host: unknown;
     readonly retainOnDelete: boolean;
 }

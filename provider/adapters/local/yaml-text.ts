@@ -24,7 +24,7 @@ export type Path = readonly (string | number)[];
 /** One document of a user's YAML file. */
 export interface YamlDocument {
     readonly value: unknown;
-    /** The same with every scalar except null as the string that was written: `0644` is "0644", `1.10` is "1.10". */
+    /** Like `value`, but every scalar except null keeps its source text: `0644` is "0644", `1.10` is "1.10". */
     readonly verbatim: unknown;
     /** The position of the value at this path, or of its nearest existing ancestor. */
     readonly placeOf: (path: Path) => Place;

@@ -1,7 +1,6 @@
 import { type Tree, treeOf } from "../tree";
 import { registryOf } from "./reference";
 
-/** Login to a registry. */
 export interface RegistryLogin {
     readonly username: string;
     readonly password: string;

@@ -20,7 +20,7 @@ export interface Identities {
  * outdated.
  */
 export const KEY_VARIABLE = "PULUMI_MKE_PRIVATE_KEY";
-/** Its passphrase. */
+/** Holds the passphrase of that key. */
 export const PASSPHRASE_VARIABLE = "PULUMI_MKE_PRIVATE_KEY_PASSWORD";
 
 export const AGENT = "SSH agent";

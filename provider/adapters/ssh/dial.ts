@@ -68,7 +68,7 @@ export async function dial(
             return await dialWithAnyKey(target, route, expected, deadline);
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
-            // The rejection may be the bastion's, which had only the time of one attempt.
+            // The rejection may come from the bastion, whose own retries were limited to the duration of this attempt.
             if (error instanceof LateKeyError && login.dialErrorLimit < 0) {
                 rejection = error;
                 pause = LATE_KEY_PAUSE;

@@ -35,7 +35,6 @@ export function rememberType({ fingerprint, type }: HostKey): void {
     shownTypes.set(fingerprint, type);
 }
 
-/** The key with this fingerprint. */
 export function keyWith(fingerprint: string): ExpectedHostKey {
     return { fingerprint, type: shownTypes.get(fingerprint) };
 }

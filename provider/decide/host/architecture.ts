@@ -3,12 +3,12 @@ import { isBeforeMinor } from "../../model/k0s-version";
 import type { Balancer } from "../../model/network";
 import { type Refusal, refuse } from "../plans/refusal";
 
-/** Go's names, as in k0s's page on node-local load balancing. */
+/** Architectures (GOARCH) without an Envoy image, according to k0s's documentation of node-local load balancing. */
 const WITHOUT_ENVOY = ["arm", "riscv64"];
 
 type Located = Pick<HostFacts, "address" | "arch">;
 
-/** For a host that is to receive the k0s binary of `source`. */
+/** Refuses to copy the k0s binary from `source` to a host of a different architecture. */
 export function refuseOtherArchitecture({ arch }: HostFacts, source: Located): Refusal | undefined {
     if (arch === source.arch) return undefined;
     const what = `architecture mismatch: the host is ${arch}, but the k0s binary on ${source.address} is for ${source.arch}`;
@@ -21,7 +21,7 @@ export function balancerFor(architectures: readonly string[], version: string): 
     return isBeforeMinor(version, 36) ? undefined : "Traefik";
 }
 
-/** For a node with a kubelet that joins a cluster which runs k0s's default Envoy image. */
+/** Warns if k0s's default Envoy image cannot run on a joining node. Call it only if the cluster uses that image. */
 export function envoyWarning(arch: string): string | undefined {
     if (!WITHOUT_ENVOY.includes(arch)) return undefined;
     return (

@@ -8,15 +8,15 @@ import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
 import { joinVersion } from "../state/controller-versions";
 
-/** What the comparison is made on. */
+/** The facts from which version skew and running upgrades are detected. */
 export interface Versions {
     readonly cluster: ClusterFacts;
-    /** The node of the operation; it never counts. */
+    /** The node being changed, which is excluded from the checks. */
     readonly nodeName: string;
     readonly plans: readonly PlanObject[];
-    /** Read only on MKE. */
+    /** The Plans of system-upgrade-controller. Read only on MKE clusters. */
     readonly nodePlans?: readonly NodePlanObject[];
-    /** undefined where the cluster has none. */
+    /** Undefined if the cluster has no MkeConfig. */
     readonly mkeConfig: MkeConfigObject | undefined;
     /** The k0s that is about to be installed; undefined for a removal. */
     readonly installs?: Install;
@@ -36,18 +36,18 @@ export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, 
 }
 
 /**
- * States in which autopilot has finished with a plan: it handles a plan without a state, `Schedulable` and `SchedulableWait`,
- * and no other (k0s 1.36.3, pkg/autopilot/controller/plans). `Warning` is left out: it is written when a step is to be tried again.
+ * Terminal states of a k0s autopilot plan. Autopilot processes only plans that are `Schedulable`, `SchedulableWait` or
+ * have no state (k0s 1.36.3, pkg/autopilot/controller/plans). `Warning` is not terminal: it marks a step for a retry.
  */
 const ENDED_PLANS = new Set(["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"]);
 
-/** Control plane nodes say which MKE version they are at (docs.mirantis.com, "Obtain the version of the current cluster"). */
+/** The MKE version of a control plane Node (docs.mirantis.com, "Obtain the version of the current cluster"). */
 export const MKE_VERSION_LABEL = "mke/version";
 const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
 const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
 
-/** What forbids an operation because of versions (safety.md 22), a clause each; empty when they agree. */
+/** Describes each version mismatch or running upgrade that blocks an operation (safety.md 22). */
 export function versionConflicts(versions: Versions): string[] {
     const { cluster, nodeName, plans, mkeConfig, installs } = versions;
     return [
@@ -59,7 +59,6 @@ export function versionConflicts(versions: Versions): string[] {
     ];
 }
 
-/** Those that autopilot has not finished with. */
 export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
     return plans.filter(({ state }) => !ENDED_PLANS.has(state));
 }
@@ -78,7 +77,7 @@ export function installProblems(installs: Install, cluster: ClusterFacts): strin
         : [];
 }
 
-/** For a join that is no upgrade. `clusters`: the cluster's version. */
+/** Checks the version of a joining node that is not part of an upgrade. */
 export function joinVersionProblems({ kind, version }: Install, clusters: string): string[] {
     const unsupported = unsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];
@@ -93,7 +92,10 @@ export function joinVersionProblems({ kind, version }: Install, clusters: string
     return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusters}`] : [];
 }
 
-/** A Plan outlives its rollout and also runs on every Node that joins, which must not stop the next join. */
+/**
+ * Plans are ignored on a Node that became Ready this recently. A Plan still exists after its rollout and runs on every
+ * new Node, which must not block the next join.
+ */
 const NEW_NODE_MS = 10 * 60_000;
 
 function runningNodePlans({ nodePlans = [], cluster: { nodes, now }, nodeName }: Versions): string[] {
@@ -110,7 +112,10 @@ function describePlan({ name, state }: PlanObject): string {
     return `autopilot plan ${name} is unfinished (${state === "" ? "not processed yet" : state})`;
 }
 
-/** An MkeConfig's status is not documented: every field of it that would tell counts, and so do the nodes' labels. */
+/**
+ * Detects an MKE upgrade in progress. MkeConfig's status is undocumented, so every plausible field and the Nodes'
+ * labels are checked.
+ */
 function upgradeProblems(config: MkeConfigObject, nodes: readonly NodeObject[], nodeName: string): string[] {
     const { version, appliedVersion, phase, conditions } = config;
     const differs = (other: string): boolean => version !== undefined && bare(other) !== bare(version);

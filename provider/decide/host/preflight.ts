@@ -43,8 +43,9 @@ export function preflightProblems(host: HostFacts, preflight: Preflight, role: R
 const UPGRADE_DISK_MIB = 1700;
 
 /**
- * A join's checks for a running node. Only a nearly full disk refuses: the node has proven that it runs despite the other findings,
- * and its own data counts against `minDiskMiB`. The cgroup version is a matter of the target release.
+ * Runs the preflight checks before an upgrade. Only a nearly full disk is an error: the node already runs despite the
+ * other findings, and its own data counts against `minDiskMiB`. The cgroup version is checked separately, against the
+ * target release.
  */
 export function upgradePreflight(
     host: HostFacts,

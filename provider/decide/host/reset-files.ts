@@ -23,7 +23,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
     readonly logs: string[];
     readonly keys: string[];
 } {
-    // Any file could be the encryption key.
+    // Without the configuration, any file could be the encryption key, so preserve them all.
     if (references === undefined && isLastController) return { disposable: [], logs: [], keys: [] };
     const all = [...(references ?? []), ...referencesInFlags(args)].filter(({ path }) => !/[\n\r]/.test(path));
     const paths = (matches: (one: Reference) => boolean): string[] => all.filter(matches).map(({ path }) => path);

@@ -18,7 +18,7 @@ const TAINTS = "--taints";
 export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
 /** `k0s install` merges each of these lists into one flag, so ownership is tracked per entry. */
 const SEPARATORS: Readonly<Record<string, string>> = { [TAINTS]: ",", [KUBELET_EXTRA_ARGS]: " " };
-/** They become lines of the unit, not arguments. */
+/** `k0s install` turns these flags into environment settings of the unit, not arguments. */
 const ENVIRONMENT = ["--env", "-e"];
 
 /**

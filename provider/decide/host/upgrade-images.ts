@@ -1,4 +1,4 @@
-/** Images that an upgrade leaves behind, or that a node lacks during one. */
+/** Detects pinned images that an upgrade would not update, and airgap bundles that lack the new release's images. */
 import { isSameKubernetes, minorsBehind } from "../../model/k0s-version";
 import type { ImageSettings } from "../../model/images";
 import type { DaemonSet } from "../../model/system-pods";

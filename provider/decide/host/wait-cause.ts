@@ -98,7 +98,10 @@ function stillBlocking(fault: PodFault | undefined, pods: PodEvidence | undefine
     return pods === undefined || pods.awaited.some(({ name }) => name === fault?.pod) ? fault : undefined;
 }
 
-/** The log knows faults that no status shows: those of the pod's sandbox, and all of a Node that could not register. */
+/**
+ * The faults of the awaited pods. Sandbox errors, and all errors on a Node that could not register, appear only in the
+ * log.
+ */
 function blockingFaults(
     { nodeName, isWorker }: Subject,
     logged: readonly LoggedFault[],

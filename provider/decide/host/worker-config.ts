@@ -16,7 +16,7 @@ export function needsCgroupV1Profile(host: HostFacts, flags: readonly string[], 
     return host.cgroupVersion === 1 && !isBeforeMinor(version, 35) && !isOverridden;
 }
 
-/** A ConfigMap that is not published yet proves nothing. */
+/** Checks that the worker profile allows cgroup v1. Passes if its ConfigMap is not published yet. */
 export function cgroupV1Problems(
     config: Pick<WorkerConfig, "allowsCgroupV1"> | undefined,
     profile: string,
@@ -29,7 +29,10 @@ export function cgroupV1Problems(
     ];
 }
 
-/** The same for a cluster that does not exist yet, whose profiles are those of its first controller's `k0sConfig`. */
+/**
+ * Like `cgroupV1Problems`, for a cluster that does not exist yet. The profiles come from the first controller's
+ * `k0sConfig`.
+ */
 export function futureCgroupV1Problems(
     host: HostFacts,
     { role, installFlags }: Pick<NodeInputs, "role" | "installFlags">,

@@ -48,7 +48,7 @@ function configUnsettled({ generation, observedGeneration, conditions }: MkeConf
         );
 }
 
-/** As `kubectl rollout status` sees it. */
+/** Uses the same criteria as `kubectl rollout status`. */
 function workloadUnsettled(workload: WorkloadObject): string[] {
     const { namespace, name, generation, observedGeneration, wanted, replicas, updated, ready, paused, rolls } =
         workload;

@@ -19,7 +19,7 @@ export interface MkeFacts {
     readonly hasProfile: boolean;
 }
 
-/** Only what the program leaves unspecified. */
+/** MKE's defaults for the settings that the program leaves unspecified. */
 export interface MkeDefaults {
     readonly dataDir: string | undefined;
     readonly kubeletRootDir: string | undefined;

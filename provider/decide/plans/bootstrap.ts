@@ -1,4 +1,7 @@
-/** Whether a new cluster may be created on a host (safety.md 27). */
+/**
+ * Decides whether a new cluster may be created on a host (safety.md 27). A ticket is the random ID, stored on the first
+ * controller's host, that permits a stack's single bootstrap.
+ */
 import { isSameMachine } from "../../model/addresses";
 import { ticketOn } from "../../model/bootstrap";
 import { flagValue } from "../../model/flags";
@@ -84,7 +87,7 @@ export function planBootstrap(
         ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
     ];
     if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
-    // Before a ticket is issued, because a new machine ID would void it.
+    // Check for cloned machine IDs before issuing a ticket, because regenerating the ID would invalidate the ticket.
     const clones = refuseFutureJoins(clonesAmong([first, ...peers.filter(responds)]));
     return clones ?? refuseUnfit(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false });
 }
@@ -152,7 +155,10 @@ function planOn(
     );
 }
 
-/** For a controller that another tool installed first. Adoption changes no service, so this is only a warning (safety.md 6). */
+/**
+ * Warns of a controller without `--token-file`, which would create a new cluster if it lost its etcd data. Other tools
+ * install the first controller that way. Adoption does not change the service, so this is only a warning (safety.md 6).
+ */
 export function unsealedWarning({ units: { controller } }: HostFacts): string | undefined {
     if (controller === undefined || flagValue(controller.args, "--token-file") !== undefined) return undefined;
     return "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data";

@@ -1,4 +1,4 @@
-/** Limits how many healthy nodes leave ahead of their machines (safety.md 32). */
+/** Limits how many healthy nodes may be removed before Pulumi replaces their machines (safety.md 32). */
 import { type Cascade, describeShortfall, FEWER_MACHINES } from "../../model/cascade";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { kindOf, type Role } from "../../model/inputs";
@@ -9,7 +9,7 @@ import { type Refusal, refuse } from "./refusal";
 const AT_THE_DELETE =
     "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
 
-/** Counts in the cluster, so a node that an earlier run has removed is missing too. */
+/** Counts the nodes in the live cluster, so that nodes removed by an earlier run also count against the limit. */
 export function refuseCascade(
     { role, lifecycle }: Pick<DepartingNode, "lifecycle"> & { readonly role: Role },
     cascade: Cascade | undefined,

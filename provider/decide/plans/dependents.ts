@@ -1,4 +1,7 @@
-/** What a controller may do on the host of a node that waits for it. That node's own operation decides again (safety.md 28). */
+/**
+ * Decides which files a controller's operation may copy in advance to the nodes that depend on it. Each node's own
+ * operation checks again (safety.md 28).
+ */
 import type { HostFacts } from "../../model/host";
 import { bundlesOf } from "../../model/image-bundles";
 import { kindOf, type NodeInputs } from "../../model/inputs";

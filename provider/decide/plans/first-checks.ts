@@ -7,13 +7,13 @@ import { exemptDeparting } from "../state/departing";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 
-/** What the first stages of an operation compare, found by one look. */
+/** The facts for the checks that precede every operation. */
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "nodePlans" | "mkeConfig"> {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     readonly departures?: Departures;
 }
 
-/** Nothing else starts while versions move, repairs included. */
+/** Refuses any operation, including a repair, during an external upgrade or a version mismatch. */
 export function refuseVersions(checked: Checked): Refusal | undefined {
     return checkGuards({ versions: checked });
 }

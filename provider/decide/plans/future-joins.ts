@@ -1,4 +1,6 @@
-/** What would refuse the joins that follow a bootstrap, decided before the cluster exists (safety.md 27). */
+/**
+ * Predicts, before a cluster is bootstrapped, whether any of its other nodes would be unable to join (safety.md 27).
+ */
 import { isSameMachine, shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
@@ -15,14 +17,14 @@ import { type Refusal, refuse } from "./refusal";
 export interface FutureNode {
     readonly host: HostFacts;
     readonly inputs: NodeInputs;
-    /** It has no source for k0s but the first controller. */
+    /** The node specifies no source for k0s, so it copies the binary from the first controller. */
     readonly copiesBinary?: boolean;
 }
 
 /** Refusals by the address of their host. */
 export type JoinRefusals = readonly (readonly [string, Refusal])[];
 
-/** What the host alone shows; `version` and `k0sConfig` are the cluster's. */
+/** Runs the checks that need only the host's facts. `version` and `k0sConfig` are the cluster's. */
 export function refuseUnfitHost(node: FutureNode, version: string, k0sConfig: unknown): Refusal | undefined {
     const { host, inputs } = node;
     const failed = preflightProblems(host, preflightFor(inputs, version), inputs.role);
@@ -66,7 +68,7 @@ export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], 
     return [...clonesAmong([first, ...joiners].map(({ host }) => host)), ...own];
 }
 
-/** The node's machine, address or name is that of another node which has not joined yet either. */
+/** Refuses a node that shares its machine ID, address or name with another node that has yet to join. */
 export function refuseCollision(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
     const clones = earlier.flatMap(({ host }) => clonesAmong([host, node.host]));
     const refusal = clones[0]?.[1] ?? refuseAddress(node, earlier) ?? refuseTakenName(node, earlier);

@@ -9,7 +9,7 @@ import { type Refusal, refuse } from "./refusal";
 
 export const PLANNING_MAINTENANCE = "planning the maintenance";
 
-/** How many completed IDs a host remembers. */
+/** How many completed `maintenance.id` values the host's marker file keeps. */
 const REMEMBERED_IDS = 20;
 
 export interface MaintenanceSituation extends NodeInCluster {
@@ -36,12 +36,12 @@ export function isDisruptive(maintenance: Maintenance | undefined): boolean {
     return maintenance?.from === "commands" || maintenance?.from === "reboot";
 }
 
-/** What is left of the node's maintenance (safety.md 34). */
+/** Returns the step at which the node's maintenance starts or resumes, or undefined if none is due (safety.md 34). */
 export function planMaintenance(situation: MaintenanceSituation): Maintenance | undefined {
     const { host, inputs, previous } = situation;
     const { maintenance: wanted } = inputs;
     const { done = [], current } = markerOf(host)?.maintenance ?? {};
-    // With the stored ID among them, reverting the program to it maintains no node again.
+    // Count the previous ID as completed, so that reverting the program to it does not repeat the maintenance.
     const completed = { done: withIds(done, previous.maintenance?.id, wanted?.id) };
     const isRequested = requestsMaintenance(previous, inputs);
     if (wanted !== undefined && wanted.id === current?.id) {

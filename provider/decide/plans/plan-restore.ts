@@ -67,7 +67,10 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
     return refuseResets(plan) ?? refuseLostExternalAddress(plan, situation) ?? plan;
 }
 
-/** A probe of the wrong directory finds neither the CA nor etcd's data, so a living controller would look blank. */
+/**
+ * Refuses if the hosts file specifies the wrong data directory, because the probe would mistake a live controller for a
+ * blank host.
+ */
 function refuseDirectories({ target, others }: RestoreSituation): Refusal | undefined {
     const advice = "Correct or remove `dataDir` and `kubeletRootDir` of these hosts in the file.";
     const evidence = [target, ...others.filter(isProbed)].flatMap(({ inputs: { role, host: address }, host }) =>
@@ -85,7 +88,10 @@ function refuseResets({ fence, resetWorkers }: RestorePlan): Refusal | undefined
     return undefined;
 }
 
-/** A survivor's other addresses do not count: one of them may be a virtual IP, which moves to the restored controller. */
+/**
+ * Refuses if the external address belongs to a former controller. Ignores a surviving controller's secondary addresses,
+ * which may include a virtual IP that moves to the restored controller.
+ */
 function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituation): Refusal | undefined {
     const { settings, lost, fence, target, peerAddress } = plan;
     const { externalHost } = settings;
@@ -159,7 +165,10 @@ function refuseForeign(situation: RestoreSituation): Refusal | undefined {
     return { ...refuse(`${target.inputs.host} has k0s, but is not a controller of this cluster`, []), advice };
 }
 
-/** A survivor has run this k0s before, and an interrupted restore has passed these checks. */
+/**
+ * Runs the host checks. Skips a surviving controller, which has already run k0s, and an interrupted restore, which has
+ * passed them.
+ */
 function refuseUnfit(
     { target: { host, inputs }, backup, flags, settings }: RestoreSituation,
     version: string,

@@ -26,7 +26,7 @@ export function planRollback(
     const binary = host.units[kindOf(inputs.role)]?.args[0];
     if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
     const isRunning = host.status.state === "answers";
-    // A running k0s changes its version only with the opt-in.
+    // A running k0s is rolled back only with `upgrade: "in-place"`.
     const wanted = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
     if (wanted !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;

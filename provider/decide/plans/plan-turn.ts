@@ -1,4 +1,7 @@
-/** What an update does to a running node, whatever causes it: a version, maintenance, a setting or a redirect (safety.md 36). */
+/**
+ * Plans a turn: one running node's part of a rollout, such as an upgrade, maintenance, changed settings or a switch to
+ * another API server (safety.md 36).
+ */
 import { shortList } from "../../basics/text";
 import { addressesOf } from "../../model/addresses";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
@@ -43,7 +46,7 @@ export interface TurnPlan {
     /** The program asks for the disruption, so it can wait. A repair never waits. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
-    /** An earlier run changed the node, and no proof has passed since. */
+    /** An earlier run changed the node, and its health checks have not passed since. */
     readonly resumes: boolean;
     /** The node's unfinished maintenance is postponed, so the node keeps its cordon and its record. */
     readonly staysOpen: boolean;
@@ -87,7 +90,10 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
     return upgrade !== undefined || maintenance !== undefined;
 }
 
-/** A broken node is repaired first, unless its own last turn may have broken it: the commands can then be the repair. */
+/**
+ * A broken node is repaired before its maintenance, unless its last change may have broken it: the maintenance commands
+ * may be the fix.
+ */
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
     const isBehind = target !== undefined && isOlder(installedVersion(host) ?? target, target);

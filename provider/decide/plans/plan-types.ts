@@ -27,7 +27,7 @@ export interface AddSituation extends ApiAccess {
     readonly isNew?: true | undefined;
 }
 
-/** A removal may have to do without the host. */
+/** Like `AddSituation`, but the host may be unreachable. */
 export type RemovalSituation = Omit<AddSituation, "host"> & {
     /** undefined: unreachable. */
     readonly host: HostFacts | undefined;
@@ -82,7 +82,7 @@ export type RestOfJoin =
     { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly own: Member };
 
 export interface Undo {
-    /** Added for this join, never started: removed by ID. */
+    /** A member that the interrupted join added but never started. It is removed by ID. */
     readonly member?: Member;
     /** The unit is stopped, the host reset and its folders cleaned, so that the join starts from nothing. */
     readonly resetHost: boolean;

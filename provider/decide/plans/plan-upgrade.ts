@@ -66,7 +66,7 @@ function isDue(situation: UpgradeSituation, from: string): boolean {
     return isSettled(situation) && isOlder(from, target);
 }
 
-/** The node is healthy and marked, and no operation on it is unfinished. */
+/** True if the node is healthy, has an ownership marker, and has no unfinished operation. */
 export function isSettled({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
     const marker = markerOf(host);
     return needsNoRepair(repair) && marker !== undefined && marker.operation === undefined;

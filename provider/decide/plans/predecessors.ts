@@ -74,7 +74,7 @@ function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
 
 function infer(recorded: RecordedNode, succession: Succession, erased: boolean): Predecessor | undefined {
     const { owner, lifecycle, component, named } = succession;
-    // If its own options were never recorded, the successor's are the best evidence of what it inherited.
+    // If the old node's resource options were never recorded, assume that it inherited the same ones as its successor.
     const node = { ...recorded, owner: recorded.owner || owner, lifecycle: recorded.lifecycle ?? lifecycle };
     if (partsOf(node.owner).stack !== partsOf(owner).stack) return undefined;
     if (shareAddress(addressesOf(node), named)) return { node, isPermitted: true };
@@ -84,7 +84,7 @@ function infer(recorded: RecordedNode, succession: Succession, erased: boolean):
 
 function isGivenUp(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
     if (component === undefined || keyIn(component.prefix, node) === undefined) return false;
-    // An address that is not known may be this very controller's.
+    // An unknown address in `hosts` may turn out to be this controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
     const { fate, resource } = new Roster(nodesOf(kind, component)).place(kind, node);
     if (resource === undefined) return true;
@@ -102,8 +102,8 @@ export function guardOf({ lifecycle }: DepartingNode): "protect" | "retainOnDele
 }
 
 /**
- * True if the join cannot leave it to the engine's delete. etcd accepts no new member while a voter is down; a dead worker is in the way
- * only if it holds the name.
+ * True if the dead node must be removed before the join, instead of by Pulumi's later delete. etcd accepts no new
+ * member while a voter is down. A dead worker blocks the join only if it has the same Node name.
  */
 export function blocksJoin(
     identity: DepartingNode,
@@ -127,7 +127,7 @@ export function blockingPredecessors(succession: Succession, nodeName: string, c
     );
 }
 
-/** Those that may be removed first. `tried`: hosts whose removal has already been attempted. */
+/** The blocking nodes that may be removed before the join. `tried`: hosts whose removal has already been attempted. */
 export function removableOf(blocking: readonly Predecessor[], tried: readonly string[]): DepartingNode[] {
     return blocking
         .filter(({ node, isPermitted }) => isPermitted && guardOf(node) === undefined && !tried.includes(node.host))
@@ -171,7 +171,7 @@ export function withoutNodes(cluster: ClusterFacts, departing: readonly Departin
     };
 }
 
-/** What lets a join proceed that unhealthy controllers block; undefined if none of them belongs to this stack. */
+/** Advice for a join that is blocked by unhealthy controllers. Undefined if none of them belongs to this stack. */
 function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts): string | undefined {
     const unhealthy = cluster.members
         .filter(({ health }) => health !== "healthy")

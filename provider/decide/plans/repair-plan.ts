@@ -37,7 +37,7 @@ export interface RepairSituation {
     readonly peerAddress: string;
     readonly state: KnownNode;
     readonly owner: string;
-    /** The marks name a resource of this stack that has left the program. */
+    /** The ownership markers name a resource of this stack that the program no longer declares. */
     readonly mayReclaim?: boolean;
     /** The wanted labels. The Node's other labels are ignored. */
     readonly labels: Readonly<Record<string, string>>;

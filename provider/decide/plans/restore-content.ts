@@ -24,7 +24,9 @@ export function refuseDisk(situation: RestoreSituation): Refusal | undefined {
     };
 }
 
-/** A `beforeAdd` hook may create any file. */
+/**
+ * Refuses if k0s.yaml requires a file that the target will lack. Skipped with a `beforeAdd` hook, which may create it.
+ */
 export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
     const { target, required } = situation;
     const isReset = survivors(situation).includes(target);

@@ -16,7 +16,7 @@ export function refuseServing(situation: RestoreSituation): Refusal | undefined 
     const all = existingHosts(situation);
     const serving = all.filter(({ etcd }) => etcd === "quorum");
     if (serving.length > 0) return { ...refuse(`etcd has quorum on ${hostsOf(serving)}`, []), advice: REPLACE_INSTEAD };
-    // They may be in an election.
+    // Running controllers without a leader may just be holding an election.
     const running = all.filter(runsWithData);
     if (running.length >= quorumOf(situation)) {
         const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${hostsOf(running)}`;

@@ -1,4 +1,7 @@
-/** Rules that judge a delete by the rest of its run. In a run that declares nothing, such as `destroy`, only a failure counts. */
+/**
+ * Refuses deletes that are unsafe given the rest of the Pulumi run. If the run declares no nodes, as in `destroy`, only
+ * an earlier failure is considered.
+ */
 import { defined } from "../../basics/defined";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
@@ -49,7 +52,7 @@ function refuseUnregistered({ successor, isDeletedFirst }: DeleteInRun): Refusal
     );
 }
 
-/** For the last controller (safety.md 29). */
+/** Refuses to remove the last controller while the program still declares its cluster (safety.md 29). */
 export function refuseEndOfCluster(run: DeleteInRun): Refusal | undefined {
     const why = stillDeclared(run);
     if (why === undefined) return undefined;
@@ -77,7 +80,7 @@ function mayBeControllerOf(
     return kind === "controller" && progress !== "declared" && clusterId === cluster;
 }
 
-/** For a machine that the delete would reset or take out of service (safety.md 30). */
+/** Refuses to reset or drain a machine that another resource of the program still lists (safety.md 30). */
 function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
     const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && namesMachine(one, node));
     if (other === undefined) return undefined;
@@ -101,7 +104,10 @@ function namesMachine({ host, machineId, progress }: DeclaredNode, node: Departi
     return machineId === node.machineId && (hasAddress || progress !== "joined");
 }
 
-/** May this healthy node be erased now (safety.md 31)? A broken one may always go, because it can be what blocks its successor. */
+/**
+ * Decides whether a healthy node may be erased now (safety.md 31). A broken node always may, because it could be
+ * blocking its successor.
+ */
 function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
     const surroundings = surroundingsOf(run, cluster);
     // The successors of delete-first replacements cannot have joined yet; they take turns instead (safety.md 32).
@@ -127,7 +133,10 @@ function refuseAfterFailure(failures: readonly Failure[], surroundings: Surround
     );
 }
 
-/** Nothing says which new node succeeds which old one, so all of its kind must have joined. If its own successor has, other components do not count. */
+/**
+ * Requires all new nodes of the same kind to have joined, because Pulumi does not reveal which one replaces this node.
+ * If the resource's own replacement has joined, nodes of other components are ignored.
+ */
 function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: Surroundings): Refusal | undefined {
     const own = successor?.progress === "pending" ? [successor] : [];
     const hasSuccessor = successor?.progress === "joined";
@@ -147,7 +156,10 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
     );
 }
 
-/** A killed replacement was reverted without a refresh, so Pulumi has not told the provider about the old node that it had drained. */
+/**
+ * Refuses while another Node is still drained by a killed replacement. If the program was reverted without a refresh,
+ * Pulumi never calls the provider for that node.
+ */
 function refuseBesideDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
     const drained = nodes.filter(
         (one) =>
@@ -166,7 +178,10 @@ function refuseBesideDrained({ node, declared }: DeleteInRun, { nodes }: Cluster
     );
 }
 
-/** If the program drops every controller but the last one could not leave, the first is refused already (safety.md 24). */
+/**
+ * If the program drops all controllers but the last removal would be refused, refuses the first removal too
+ * (safety.md 24).
+ */
 function refuseDoomedEnd(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
     const { node, declared, successor, component } = run;
     if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
@@ -188,7 +203,7 @@ function refuseDoomedEnd(run: DeleteInRun, cluster: ClusterFacts): Refusal | und
     );
 }
 
-/** For any operation that has not begun (safety.md 18). */
+/** After Ctrl-C, refuses any operation that has not started (safety.md 18). */
 export function refuseAfterCancel(isCancelled: boolean): Refusal | undefined {
     if (!isCancelled) return undefined;
     const advice = "Run the command again to continue, or revert the program.";

@@ -38,7 +38,8 @@ export function sequenceOf(due: DueWork, inputs: Pick<NodeInputs, "maintenance">
     const reboot = when(isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never", "reboot", "reboot");
     const service = serviceChange(due, switches);
     const obsolete = when(changes.files, "obsolete-files", "none");
-    // A restart tests a file's removal. But if new settings fail, the old ones return, and may need the file.
+    // Delete obsolete files before a restart, which proves them unused. With changed settings, delete them afterwards:
+    // a rollback may need them.
     const configuration = changes.settings === undefined ? [obsolete, service] : [service, obsolete];
     // On a broken node the maintenance comes first, because it may be the repair.
     if (isDisruptive(maintenance) && !needsNoRepair(repair))
@@ -74,7 +75,10 @@ export function interruptsHealthyNode({ repair, rollback }: DueWork, sequence: S
     return needsNoRepair(repair) && rollback === undefined && disrupts(sequence, "runtime");
 }
 
-/** The annotations that hold the other nodes back during the turn. A node that was broken before holds none back. */
+/**
+ * The kinds of work to annotate on the node, which block other nodes' updates until it recovers. A node that was
+ * already broken blocks none.
+ */
 export function holdsOf(due: DueWork, sequence: Sequence): Work[] {
     const { upgrade, maintenance } = due;
     const holds: Work[] = [];

@@ -1,4 +1,7 @@
-/** Why a node's turn must wait. These are never errors: Pulumi would not reach the repair or the delete that clears them. */
+/**
+ * Finds the reasons to postpone a node's turn, its part of a rollout. They never fail the update, because Pulumi would
+ * then skip the repair or delete that resolves them.
+ */
 import { memberAt, shareAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";

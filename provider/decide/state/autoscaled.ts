@@ -1,4 +1,7 @@
-/** An autoscaler's Nodes are NotReady at both ends of their lives, which says nothing about the cluster (safety.md 22). */
+/**
+ * Autoscaled Nodes are NotReady while they start and terminate, which does not make the cluster unhealthy
+ * (safety.md 22).
+ */
 import type { NodeObject } from "../../model/cluster";
 import { OWNER_ANNOTATION } from "../host/names";
 

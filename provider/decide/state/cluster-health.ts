@@ -8,18 +8,21 @@ import { isScalingInOrOut } from "./autoscaled";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
 
-/** How long a Node may be NotReady before it counts (safety.md 22): every fresh one wobbles once, 5–8 s (observed.md 1). */
+/**
+ * How long a Node may be NotReady before it counts as unhealthy (safety.md 22). Every new Node flaps once, for 5–8 s
+ * (observed.md 1).
+ */
 export const WOBBLE_MS = 60_000;
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
-/** What the operation itself moves, and therefore never counts. */
+/** The nodes and members that the health check ignores, such as those that the operation itself changes. */
 export interface Exempt {
     readonly nodeNames: readonly string[];
     readonly memberIds: readonly bigint[];
-    /** Nodes that another operation's lock names, when it is not known yet whether that one lives: waited for. */
+    /** Nodes that are locked by another operation that may or may not still be running. The check waits for them. */
     readonly undecided?: readonly string[];
-    /** Another operation works on the control plane: what its members show meanwhile may pass. */
+    /** Another operation is changing the control plane, so problems of etcd members may be transient. */
     readonly controlPlaneMoves?: boolean;
     /** How many other workers may be NotReady: a count, or a percentage of all workers. Default 0. */
     readonly notReadyWorkers?: number | string;
@@ -38,16 +41,15 @@ export function withNodeTolerance(
 export interface Problem {
     /** One clause, without times or counters. */
     readonly what: string;
-    /** True where it passes by itself: wait, do not fail. */
+    /** The problem should resolve by itself, so the caller waits instead of failing. */
     readonly transient: boolean;
     readonly topic?: Topic;
-    /** It is no matter of etcd, but of a Node. */
+    /** The problem concerns a Node, not etcd. */
     readonly ofNode?: true;
-    /** What to do about it. */
     readonly advice?: readonly string[];
 }
 
-/** The section of the runbook for an error that tells all of them: that of the first that has one. */
+/** The runbook section of the first problem that has one. */
 export function topicAmong(problems: readonly Problem[]): Topic | undefined {
     return problems.find(({ topic }) => topic !== undefined)?.topic;
 }
@@ -57,7 +59,7 @@ export function adviceAmong(problems: readonly Problem[]): string[] {
     return [...new Set(problems.flatMap(({ advice }) => advice ?? []))];
 }
 
-/** What keeps an operation from starting on a cluster. Empty: it is stable. */
+/** The problems that prevent an operation from starting. Empty if the cluster is stable. */
 export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
     const members = cluster.members
         .filter((member) => !exempt.memberIds.includes(member.id))
@@ -96,13 +98,13 @@ function deadControllerAdvice({ members }: ClusterFacts): string {
     );
 }
 
-/** Why nobody runs that member; undefined: somebody does. */
+/** Why the member is a ghost, which no controller runs. Undefined if it has a controller. */
 export function whyGhost(member: Member, cluster: ClusterFacts): string | undefined {
     if (!isKnown(member, cluster)) return "belongs to no known controller: a ghost member";
     return member.name === "" ? "was added and never started" : undefined;
 }
 
-/** Name, address and ID, as a person needs them to find it: `c3 at 10.0.0.3 (8e9e05c52164694d)`. */
+/** Formats a member's name, address and ID: `c3 at 10.0.0.3 (8e9e05c52164694d)`. */
 export function describeMember({ id, name, peerHosts }: Pick<Member, "id" | "name" | "peerHosts">): string {
     return `${name === "" ? "<unnamed>" : name} at ${peerHosts.join(", ")} (${memberIdToHex(id)})`;
 }
@@ -157,7 +159,10 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
         }));
 }
 
-/** Such a worker is redirected by its own update, which Pulumi starts only after the controllers have joined. */
+/**
+ * True for a worker that has not reported since a restore. Its own update redirects it, but only after the controllers
+ * have joined.
+ */
 function missedRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
     return annotations[MISSED_ANNOTATION] === String(heartbeats[name] ?? 0);
 }
@@ -180,17 +185,19 @@ function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
     return !isMember && lifeOf({ node, member: undefined }, cluster).life === "dead";
 }
 
-/** A machine that was wiped or is gone leaves its Node behind, also where the matrix keeps it in a removal (0a, 1). */
+/**
+ * Advice for the Node of a wiped or deleted machine, which even a removal may keep (node matrix scenarios 0a and 1).
+ */
 function leftBehind({ name }: NodeObject): string {
     return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;
 }
 
-/** NotReady, and not for long enough to count; `now` by the clock of the API server. */
+/** True if the Node became NotReady too recently to count as unhealthy. `now` is the API server's time. */
 export function isWobble({ readySince }: Pick<NodeObject, "readySince">, now: number): boolean {
     return readySince > 0 && now - readySince < WOBBLE_MS;
 }
 
-/** ControlNodes of controllers that left are never deleted by k0s; only those of members count. */
+/** Compares the controllers' versions. Ignores the ControlNodes of former members, which k0s never deletes. */
 export function versionProblems({ controlNodes, members, helper, upgrade }: ClusterFacts, exempt: Exempt): Problem[] {
     const expected = upgrade?.versions.includes(helper.k0sVersion) === true ? upgrade.versions : [helper.k0sVersion];
     const peers = members.flatMap((member) => member.peerHosts);

@@ -8,7 +8,7 @@ import { holdsK0s } from "../plans/bootstrap";
 import { type Life, lifeOf, type Traces } from "./alive";
 import type { Exempt } from "./cluster-health";
 
-/** Its Node and its etcd member. A Node of the same name on another machine is not its own. */
+/** Finds the node's Node object and etcd member. Ignores a Node of the same name on another machine. */
 export function tracesOf({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): Traces {
     const node = nodeNamed(cluster.nodes, nodeName);
     return {

@@ -41,7 +41,10 @@ export function coverageOf(samples: readonly AddressSample[], departure: Departu
     return all.includes(own) ? "sole" : "elsewhere";
 }
 
-/** A round that recognises no controller does not withdraw an objection, and a balancer that has spread connections has no standby. */
+/**
+ * Merges a new sample into the known coverage. An inconclusive sample does not clear an earlier problem, and a balancer
+ * that has spread connections is never reclassified as a failover pair.
+ */
 export function latestEvidence(known: Coverage, found: Coverage): Coverage {
     if (known === "departing") return found === "covered" || found === "partial" ? found : known;
     return known === "sole" && found === "unknown" ? known : found;
@@ -52,7 +55,10 @@ export function isCloudBalancer(host: string): boolean {
     return /\.elb\.([a-z0-9-]+\.)?amazonaws\.com(\.cn)?\.?$/i.test(host);
 }
 
-/** Only such a member can be expected back after a restart: a failover or a source hash may keep using another one. */
+/**
+ * True if the balancer spreads one client's connections over this member and others. Only then must the member receive
+ * traffic again after a restart: failover or source hashing may keep using another one.
+ */
 export function isInRotation(samples: readonly AddressSample[], own: bigint): boolean {
     return respondersBy("source", samples).some((ids) => ids.length > 1 && ids.includes(own));
 }

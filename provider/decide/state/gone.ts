@@ -5,7 +5,7 @@ import type { KnownNode } from "../../model/outputs";
 import { isRestored } from "../../model/restore";
 
 export interface GoneSituation {
-    /** undefined: unreachable, which is not gone. */
+    /** Undefined if the host is unreachable, which does not prove that the node is gone. */
     readonly host: HostFacts | undefined;
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
@@ -13,7 +13,10 @@ export interface GoneSituation {
     readonly state: KnownNode;
 }
 
-/** Gone from the host and from the cluster: only then does a refresh drop the resource (architecture.md, "drift"). */
+/**
+ * True if the node is gone from both its host and the cluster. Only then does a refresh drop the resource
+ * (architecture.md, "drift").
+ */
 export function isGone(situation: GoneSituation): boolean {
     const { host, cluster } = situation;
     if (host === undefined) return false;

@@ -1,4 +1,7 @@
-/** The rule "what worked before must work afterwards" (safety.md 36). */
+/**
+ * Compares a node's health with its baseline: every check that passed before a change must pass afterwards
+ * (safety.md 36).
+ */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { allPassed, CHECK, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
 import { describeNotReady } from "./readiness";
@@ -29,7 +32,7 @@ export function expectedHealth(minimum: readonly string[], baseline: NodeHealth 
     return { ...allPassed([...minimum, ...(hasNetwork ? [CHECK.address, CHECK.local] : [])]), ...baseline };
 }
 
-/** The checks that the Node object decides. */
+/** The health checks that need only the Node object. */
 export function nodeConditions(node: NodeObject): NodeHealth {
     const taints = node.taints.filter(isConditionTaint).map(({ key }) => key);
     return {

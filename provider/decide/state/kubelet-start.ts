@@ -8,7 +8,10 @@ export function hasRenewed({ before, sightings }: KubeletStart): boolean {
     return countRenewals([before, ...sightings].map(({ renewTime }) => renewTime)) > 0;
 }
 
-/** It has also had the time to post those statuses. The first renewal of a kubelet that was still starting precedes them. */
+/**
+ * True once the new kubelet has had time to post Node and pod statuses. If it was still starting when first observed,
+ * that takes two renewals.
+ */
 export function hasSettled({ sightings }: KubeletStart): boolean {
     const needed = sightings[0]?.listens === true ? 1 : 2;
     return countRenewals(sightings.map(({ renewTime }) => renewTime)) >= needed;

@@ -15,7 +15,7 @@ import { nodeOf } from "./scenario";
 
 type Move = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
 
-/** The resources on both sides, if another resource of this stack has marked the host. */
+/** The previous and the new resource, if the host's marker names another resource of this stack. */
 function sidesOf(
     { role, owner }: NodeInputs,
     host: HostFacts | undefined,

@@ -69,7 +69,7 @@ export function unitOf({ units }: HostFacts): UnitFacts | undefined {
     return units.controller ?? units.worker;
 }
 
-/** Its k0s runs, or is about to. */
+/** True if the service is running or starting. */
 export function isStarting({ active }: UnitFacts): boolean {
     return active === "active" || active === "activating";
 }

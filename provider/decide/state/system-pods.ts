@@ -17,8 +17,9 @@ import { identityOf } from "../host/taints";
 import { failingIn, isConditionTaint } from "./health";
 
 /**
- * A container without a readiness probe is Ready between two crashes. It must outlast its crashed run twice over and by the `margin`, or
- * stay up for the `limit`, in milliseconds. For example, 3 s suffice after an immediate exit on a port that was still in use.
+ * Milliseconds until a restarted container counts as stable, since without a readiness probe it is Ready between
+ * crashes. It must run for twice as long as before its crash plus `margin`, or for `limit`. For example, 3 s suffice
+ * after an immediate exit on a port that was still in use.
  */
 const STABLE_AFTER = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
@@ -50,7 +51,7 @@ function outcomeFor(
     { node, pods, daemonSets, announced, now }: SystemFacts,
 ): CheckOutcome | undefined {
     const own = pods.filter((pod) => pod.component === component && !pod.deleting);
-    // During a rollout the previous template's pod counts: its turn may come long after this node's.
+    // Accept a pod of the previous template, because the DaemonSet's rollout may reach this Node much later.
     if (own[0] !== undefined)
         return passedIf(
             own.some((pod) => isStable(pod, now)),
@@ -129,7 +130,10 @@ export function describeFault({ pod, reason, message }: PodFault): string {
     return `pod ${pod}: ${reason}${message === "" ? "" : `: ${message}`}`;
 }
 
-/** False if the baseline excuses what every node needs. Such a node's proof does not show that a change is safe for others. */
+/**
+ * False if an essential check was already failing before the change. Such a node cannot show that the change is safe
+ * for others.
+ */
 export function isSoundBaseline(baseline: NodeHealth = {}): boolean {
     const essential = [CHECK.admission, CHECK.address, ...minimumChecks([])];
     return CHECK.ready in baseline && essential.every((check) => baseline[check]?.status !== "failing");

@@ -1,4 +1,7 @@
-/** Reads what a failed or interrupted turn has left in the host's marker and in the cluster. */
+/**
+ * Reads the records of a failed or interrupted restart, upgrade or maintenance, from the host's marker file and the
+ * node's annotations.
+ */
 import { memberAt } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
@@ -26,7 +29,10 @@ export function annotatedObject({
     );
 }
 
-/** Either record counts: a restored backup brings an annotation back, and a Node that registers again has lost its own. */
+/**
+ * Combines the marker and the annotations, which can disagree: a restore brings old annotations back, and a
+ * re-registered Node has none.
+ */
 export function ownUnfinishedWork(node: NodeInCluster): Work[] {
     const { operation, maintenance } = markerOf(node.host) ?? {};
     const work = new Set(unfinishedWork(annotatedObject(node)));
@@ -35,7 +41,7 @@ export function ownUnfinishedWork(node: NodeInCluster): Work[] {
     return [...work];
 }
 
-/** True if an earlier run changed the node, and no proof has passed since. */
+/** True if an earlier run changed the node, and its health checks have not passed since. */
 export function awaitsProof(node: NodeInCluster): boolean {
     return markerOf(node.host)?.baseline !== undefined || ownUnfinishedWork(node).length > 0;
 }

@@ -96,7 +96,7 @@ export const DELETE_OBJECT: Etcd = { leave: "none", deleteObject: true };
 export const happyPath = (etcd: Etcd): Action =>
     remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: orderOf(etcd) });
 
-/** The same without cordon and drain. */
+/** Like `happyPath`, without cordon and drain. */
 export const happyPathUndrained = (etcd: Etcd): Action =>
     remove({ ...etcd, deleteNode: true, machine: "reset", order: orderOf(etcd) });
 
@@ -109,7 +109,7 @@ export function orderOf({ leave, deleteObject }: Etcd): RemoveSteps["order"] {
 export const brokenRegistered = (etcd: Etcd): Action =>
     remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: "leave-first" });
 
-/** Scenario 7, and what is left to do in 0 and 1: out of etcd, then reset. */
+/** Scenarios 0, 1 and 7: remove the etcd member, then reset the host. */
 export const brokenUnregistered = (etcd: Etcd): Action => remove({ ...etcd, machine: "reset", order: "leave-first" });
 
 /** Scenario 10. */

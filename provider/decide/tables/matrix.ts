@@ -35,7 +35,7 @@ type Row = readonly [addWords: string, add: Action, removeWords: string, remove:
 interface ScenarioRows {
     readonly title: string;
     readonly worker: Row;
-    /** By verdict; one row where verdicts are not computed. */
+    /** One row per etcd verdict, or a single row if the scenario does not depend on it. */
     readonly controller: Row | Readonly<Record<VerdictGroup, Row>>;
 }
 

@@ -14,7 +14,7 @@ export interface RepairRow {
 
 export interface RepairRows {
     readonly worker: RepairRow;
-    /** By verdict; one row where verdicts are not computed. */
+    /** One row per etcd verdict, or a single row if the scenario does not depend on it. */
     readonly controller: RepairRow | Readonly<Record<Verdict, RepairRow>>;
 }
 

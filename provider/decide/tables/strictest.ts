@@ -20,7 +20,7 @@ const TIES: readonly Verdict[] = [
     "VerdictClean",
 ];
 
-/** What a controller's cell asks for: to fail, to wait for others, to do something about it, or nothing. */
+/** Classifies a controller's matrix cell by its effect on etcd. */
 export function outcomeOf({ action }: Pick<Cell, "action">): Outcome {
     if (action.kind === "fail") return "fail";
     if (action.kind === "add") {

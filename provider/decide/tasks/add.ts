@@ -20,7 +20,9 @@ export function decideAdd(facts: Facts): AddOnHost | Refusal {
     });
 }
 
-/** An add whose node may be the successor of a dead one (safety.md 25). */
+/**
+ * Like `decideAdd`, but first removes any dead node that this node replaces and that blocks its join (safety.md 25).
+ */
 export function decideSuccession(facts: Facts, succession: Succession): AddOnHost | Refusal {
     return withoutDead(facts, succession, decideAdd, isJoin);
 }

@@ -10,14 +10,14 @@ import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../h
 import { unitAfter } from "../host/unit-flags";
 import { markerOf } from "../state/identity";
 
-/** How the node differs from the program, besides what the repair table covers. */
+/** The configuration changes that an update must apply. Repairs of a broken node are planned separately (`Repair`). */
 export interface Changes {
     /** The inputs of the last successful run. */
     readonly previous: NodeInputs;
     readonly files: boolean;
     /** A containerd drop-in is written or removed, for which k0s restarts containerd. */
     readonly dropIns: boolean;
-    /** What k0s was given, if it needs other settings now. */
+    /** The previously applied k0s settings. Undefined if they need no change. */
     readonly settings: KnownSettings | undefined;
     /** The new settings need a restart. This is an estimate until the update has compared the files on the host. */
     readonly settingsRestart: boolean;
@@ -63,7 +63,7 @@ function isPlainRestart(record: OperationRecord | undefined): boolean {
     return record?.kind === "reinstall" && record.settings?.length === 0;
 }
 
-/** Taints, for example, take effect without a restart. */
+/** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
 function differInEffect(inputs: NodeInputs, host: HostFacts, settings: KnownSettings): boolean {
     const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
     const wanted = settingsOf(inputs);
@@ -75,7 +75,10 @@ function differInEffect(inputs: NodeInputs, host: HostFacts, settings: KnownSett
     );
 }
 
-/** Defined if the program changed a k0s setting, a flag was removed from the service, or such a change was interrupted. */
+/**
+ * Returns the settings to replace if the program changed a k0s setting, a flag was removed from the service, or such a
+ * change was interrupted.
+ */
 function settingsToReplace(
     inputs: NodeInputs,
     host: HostFacts,
@@ -94,7 +97,7 @@ function settingsToReplace(
     return { ...others, ...(!isBare && defined({ environment })) };
 }
 
-/** The settings that k0s was given, if the program has changed them. */
+/** The previous k0s settings, if the program has changed them. */
 export function settingsBefore({ previous, changed }: Edit): KnownSettings | undefined {
     return changed.some((input) => K0S_SETTINGS.includes(input)) ? knownSettings(previous) : undefined;
 }

@@ -38,16 +38,19 @@ export interface Situation {
 
 /** Everything that a plan is derived from. */
 export interface Facts extends Situation {
-    /** With the k0s that a join would install. They differ from `requested` while an upgrade is pending. */
+    /**
+     * The effective inputs, with the k0s version that a join would install. They differ from `requested` while an
+     * upgrade is pending.
+     */
     readonly inputs: NodeInputs;
     readonly requested: NodeInputs;
     readonly state: KnownNode;
     /** The resource is not in the state yet. */
     readonly isNew?: true | undefined;
-    /** The host is the only controller, and therefore its own helper. */
+    /** The host is the only controller, so the cluster is accessed through the host itself. */
     readonly isAlone: boolean;
     readonly api: Pick<RepairSituation, "apiAccess"> & ApiAccess;
-    /** What an interrupted operation left in the lock about this node, and about any node. */
+    /** Interrupted operations that the lock's Lease records: `record` for this node, `records` for all nodes. */
     readonly record: OperationRecord | undefined;
     readonly records: readonly OperationRecord[];
     readonly run: RunFacts;
@@ -60,9 +63,9 @@ export interface RunFacts {
     readonly clone: string | undefined;
     readonly tokens: ReadonlySet<string>;
     readonly departures: Departures;
-    /** A controller that the node lists has `allowStrandedWorkers`. */
+    /** One of the node's `cluster.controllers` has `allowStrandedWorkers`. */
     readonly mayStrandWorkers: boolean;
-    /** Names of the Nodes whose turns began in this run and are still running. */
+    /** Names of the Nodes that this run is currently restarting, upgrading or maintaining. */
     readonly inProgress: readonly string[];
     /** The node whose failure has stopped the rollout. */
     readonly stoppedAt: string | undefined;
@@ -74,14 +77,20 @@ export interface RunFacts {
 
 export interface Plan {
     readonly kind: string;
-    /** The facts may be transient, so the plan counts only once they have lasted for `lookAgainFor` seconds (default 30). */
+    /**
+     * The facts may be transient, so they are rechecked for `lookAgainFor` seconds (default 30) before the plan is
+     * accepted.
+     */
     readonly lookAgain: boolean;
     readonly lookAgainFor?: number | undefined;
     /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
     readonly removeFirst?: readonly DepartingNode[];
 }
 
-/** Every plan passes the guards first. A refusal also notes whether the node had been changed before. */
+/**
+ * Runs the checks that all operations share, then `decide`. A refusal records whether the node had already been
+ * changed.
+ */
 export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
     const plan = checkGuards(facts) ?? decide(facts);
     return isRefusal(plan) && hasBegun(facts) ? { ...plan, begun: true } : plan;
@@ -95,7 +104,7 @@ export function hasBegun(facts: Facts): boolean {
     );
 }
 
-/** The facts in the form that the node matrix takes. */
+/** Converts the facts to the input of `planAdd` and `planRemove` (docs/node-matrix.md). */
 export function forMatrix({ inputs, api, run, otherHostKey, unreachable = "", ...facts }: Facts): RemovalSituation {
     const { minControllers, maxControllers } = inputs.cluster;
     return {

@@ -38,7 +38,9 @@ interface Resource {
     /** The token of a new resource. */
     readonly token: string;
     readonly edit: Edit | undefined;
-    /** What the program has given up. Without it, no dead node is removed first. */
+    /**
+     * Identifies the nodes that the program has dropped or replaced. If it is absent, no dead node is removed first.
+     */
     readonly succession?: Succession | undefined;
 }
 
@@ -71,7 +73,10 @@ function asOwner(facts: Facts, token: string): Pick<OfOwner, "facts" | "owner"> 
     return { facts: { ...facts, state, ...adopted }, owner: undefined };
 }
 
-/** Applies those of each pipeline's first checks that need only facts. Joins and removals have their own lists. */
+/**
+ * Predicts the refusals of the version and host name checks that precede an adoption or update. Joins and removals are
+ * checked separately.
+ */
 export function afterFirstChecks(
     { create, known, lookAgain }: Forecast,
     checked: Checked & Pick<Facts, "inputs">,

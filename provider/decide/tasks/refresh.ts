@@ -27,7 +27,7 @@ export function decideDrift(facts: Facts): Drift {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
     if (facts.otherHostKey !== true) return { drift: [UNREACHABLE], action: "fail", lookAgain: false };
-    // A key in the state no longer binds once its node is dead, which may be soon.
+    // A host key that is pinned only in the state is dropped once its node counts as dead, so recheck until then.
     const lookAgain = facts.inputs.connection.hostKey === undefined;
     return { drift: [OTHER_KEY], action: "fail", lookAgain, lookAgainFor: LOOK_AGAIN_FOR_LIFE };
 }
@@ -43,7 +43,8 @@ export function refreshed<T extends FoundOutputs>(outs: T, facts: Facts, plan: D
         ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, plan.action),
         k0sVersion,
         ...defined({ apiServer: serverInUse(host) }),
-        // Another machine may be another resource's controller, whose member a removal must not get.
+        // A different machine may be another resource's controller. Storing its member ID would let a delete remove
+        // that member.
         ...(!isOtherMachine(host, outs) && {
             ...provenMember(facts, host),
             directories: directoriesToStore(inputs, host),
@@ -51,7 +52,10 @@ export function refreshed<T extends FoundOutputs>(outs: T, facts: Facts, plan: D
     };
 }
 
-/** A restore gives a member another ID, and the state may have none yet. Only the host's own database or etcd proves which it is. */
+/**
+ * The etcd member ID to store, which changes in a restore and may be missing from the state. Only the host's own
+ * database or running etcd can prove it.
+ */
 function provenMember({ inputs, targetEtcd, cluster, peerAddress }: Facts, host: HostFacts): KnownNode {
     const member = inputs.role === "worker" ? undefined : memberOn(host, cluster, peerAddress);
     if (member === undefined) return {};

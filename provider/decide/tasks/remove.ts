@@ -8,7 +8,10 @@ import { isErasedHostOf, livenessOf, tracesOf } from "../state/dead";
 import { isOtherMachine } from "../state/identity";
 import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./facts";
 
-/** Seconds: a minute without heartbeats, and the time that Kubernetes needs to notice. */
+/**
+ * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to
+ * notice.
+ */
 const WAIT_FOR_PROOF = 90;
 
 export type Removal = RemovePlan | LeaveAlone | Refusal;
@@ -36,7 +39,9 @@ export function unlessHelper({ cluster: { helper } }: Facts, plan: Removal): Rem
     return refuse(`${helper.address} in cluster.controllers is the controller being removed`, []);
 }
 
-/** Refused while other Nodes exist. The loop waits for those that this run removes. */
+/**
+ * Refuses to destroy the cluster while other Nodes exist. The reconcile loop waits for Nodes that this run is removing.
+ */
 function decideEnd(facts: Facts): EndOfCluster | LeaveAlone | Refusal {
     const plan = planEndOfCluster(forMatrix(facts), facts.inputs);
     if (plan.kind !== "end-cluster") return plan;
@@ -65,7 +70,10 @@ export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
     };
 }
 
-/** A rejected login is a response too. Another machine at the address is not the dead node, and neither is an erased one. */
+/**
+ * True if the supposedly dead machine responds to SSH, even by rejecting the login. A different or erased machine at
+ * its address does not count.
+ */
 function responds({ host, loginRejected, cluster }: Situation, dead: DepartingNode): boolean {
     if (host === undefined) return loginRejected === true;
     const { member } = tracesOf(dead, cluster);
@@ -76,7 +84,7 @@ export function isHealthyMember({ state, cluster }: Facts): boolean {
     return tracesOf(state, cluster).member?.health === "healthy";
 }
 
-/** IDs of the unhealthy members beside which this healthy controller cannot leave. */
+/** IDs of the unhealthy members that block the removal of this controller. Empty if it is unhealthy itself. */
 export function blockersOf(facts: Facts): string[] {
     const unhealthy = facts.cluster.members.filter(({ health }) => health !== "healthy");
     return isHealthyMember(facts) ? unhealthy.map(({ id }) => memberIdToHex(id)) : [];

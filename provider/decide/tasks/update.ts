@@ -31,7 +31,7 @@ export interface NodeUpdate extends TurnPlan {
     readonly changes: Changes;
     /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback?: Rollback | undefined;
-    /** A controller's join would lift its blockers. */
+    /** The update is blocked only until another controller has joined. */
     readonly awaitsJoin?: true;
 }
 
@@ -64,8 +64,8 @@ export function decideRepair(facts: Facts): Repair | undefined {
 }
 
 /**
- * The one plan of an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged. With `succession`,
- * a controller's restart or rejoin first removes the dead nodes that block it (safety.md 25).
+ * Plans an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged. With
+ * `succession`, a controller's restart or rejoin first removes the dead nodes that block it (safety.md 25).
  */
 export function decideUpdate(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | Refusal {
     const decide = (assumed: Facts): UpdatePlan | Refusal => decideOnNode(assumed, edit);
@@ -132,7 +132,9 @@ export function departingNodes({ run, inputs, cluster }: Facts): RolloutSituatio
     return exemptDeparting(replaced, self, { ...run.departures, inFlight: [] }, cluster);
 }
 
-/** The removal of what is left of a node whose host joins again in the same update (safety.md 12). */
+/**
+ * Plans the first half of a rebuild: removing the node from the cluster, so that its host can rejoin (safety.md 12).
+ */
 export function decideRebuild(facts: Facts): Removal {
     return guarded(facts, ({ host, inputs, state }) => {
         if (host === undefined) return refuseWithoutHost(facts);
@@ -146,7 +148,7 @@ export function decideRebuild(facts: Facts): Removal {
     });
 }
 
-/** The name that locks a worker during the join of its rebuild. */
+/** The node name to lock while a rebuilt node rejoins. A worker's new machine may have a different name. */
 export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): string {
     const isNewWorker = host !== undefined && inputs.role === "worker" && isOtherMachine(host, state);
     return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
@@ -172,7 +174,10 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, look
     };
 }
 
-/** A key in the program binds until the user changes it. A key in the state binds while its node is alive, which may soon end. */
+/**
+ * Refuses a changed SSH host key. `connection.hostKey` is enforced until the user changes it. A key that is pinned only
+ * in the state is enforced while its node is alive, so that case is rechecked.
+ */
 function refuseOtherHostKey(facts: Facts): Refusal {
     const { hostKey, openSsh } = facts.inputs.connection;
     const isNamed = hostKey !== undefined;

@@ -2,7 +2,10 @@
 import type { Handover } from "../../model/handover";
 import type { Cause, Shortfall } from "./recovery";
 
-/** Milliseconds for which a pod may be unschedulable, absent or bound to a deleted Node before a wait that would only warn gives up. */
+/**
+ * Milliseconds to wait before continuing with a warning, for a pod that is unschedulable, not recreated, or bound to a
+ * deleted Node.
+ */
 const BRIEF_WAIT = { unschedulable: 30_000, notRecreated: 60_000, podGc: 90_000 };
 
 export interface RecoveryRule {
@@ -18,7 +21,7 @@ const ALL_FAULTS: readonly Cause[] = ["starting", "unschedulable", "spread", "no
 export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): RecoveryRule {
     if (kind === "replacement")
         return { defers: ["spread", "not-evicted", "lost-volume"], failsOn: isWaived ? [] : ALL_FAULTS };
-    // k0s, for example, scales CoreDNS down once the Node is gone.
+    // An unschedulable pod may become unnecessary: k0s, for example, scales CoreDNS down once the Node is deleted.
     return { defers: ["spread", "not-evicted", "lost-volume", "unschedulable"], failsOn: [] };
 }
 
@@ -33,7 +36,7 @@ export interface Waited {
     readonly isExpired: boolean;
 }
 
-/** False at the timeout fails the operation. */
+/** Whether the wait for workloads is over. If this is still false at the timeout, the operation fails. */
 export function mayProceed(
     shortfalls: readonly Shortfall[],
     { defers, failsOn }: RecoveryRule,
@@ -50,7 +53,7 @@ export function mayProceed(
     return isExpired || causes.every((cause) => unchangedFor >= patienceWith(cause));
 }
 
-/** A broken node may always leave, and `destroy` finishes. */
+/** Whether workload checks apply to a removal. They never block the removal of a broken node, or `pulumi destroy`. */
 export function protectsWorkloads(handover: Handover | undefined): handover is Handover & { readonly isServing: true } {
     return handover?.isServing === true && handover.kind !== "destroy";
 }

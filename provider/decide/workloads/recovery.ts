@@ -10,7 +10,10 @@ import {
 } from "../../model/workloads";
 import { claimsOf } from "./volumes";
 
-/** Milliseconds for which a note counts. After that, a lower count may have nothing to do with its drain. */
+/**
+ * Milliseconds for which the Ready counts that were recorded before a drain of this or another Node remain valid.
+ * Later, a lower count may be unrelated to that drain.
+ */
 const NOTE_LIFETIME = { own: 86_400_000, other: 3_600_000 };
 /** A container without a readiness probe is Ready until it crashes. */
 const MIN_READY_SECONDS = 3;
@@ -61,8 +64,9 @@ export function withSettledPods(
 }
 
 /**
- * A count never drops because of an earlier attempt on this Node, or a recent drain of another Node. `isCordoned`: the Node has not
- * returned to service since, so its note does not expire.
+ * The Ready counts to record before a drain. Each is the maximum of the current count and those recorded by an earlier
+ * attempt or another Node's recent drain. For example, if a failed drain left 2 of 3 pods Ready, its retry still waits
+ * for 3. `isCordoned`: the Node has not returned to service since the earlier attempt, so that record does not expire.
  */
 export function workloadsToNote(
     { nodeName, writtenAt, workloads }: Pick<DrainNote, "nodeName" | "writtenAt" | "workloads">,
@@ -149,7 +153,7 @@ export function lastServingPod(
     const ready = readyPods(workload).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     if (!ready.every(({ uid }) => evicting.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
     const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evicting.has(uid));
-    // Its peer was down before this drain, perhaps on a dead node that this run replaces.
+    // The other replica was already down before this drain, perhaps on a dead node that this run replaces.
     if (workload.ready < 2) {
         const isRecreated =
             workload.replicas !== undefined &&

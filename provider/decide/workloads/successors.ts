@@ -1,4 +1,7 @@
-/** Which nodes take over from one that leaves, and whether they can (safety.md 31). */
+/**
+ * Determines a departing node's successors, the nodes that take over its pods, and checks that they accept pods
+ * (safety.md 31).
+ */
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { type DeleteInRun, type Handover, type Successor, SUCCESSOR_ANNOTATION } from "../../model/handover";
 import { type NodeHealth, passedIf } from "../../model/health";
@@ -23,7 +26,7 @@ export function planSuccession(run: DeleteInRun, cluster: ClusterFacts): Pick<Ha
     const withNodes = (nodes: readonly DeclaredNode[]): DeclaredNode[] =>
         nodes.filter((one) => one.hasKubelet ?? (one.kind === "worker" || nodeOf(one, others) !== undefined));
     if (isDeletedFirst) {
-        // Its own successor does not exist yet. The nodes that were replaced before it show what that will be like.
+        // The node's own replacement does not exist yet, so check the pool's nodes that have already been replaced.
         const inService = others.filter((one) => hasWorkingKubelet(one) && !one.unschedulable);
         const pool = peers.filter(({ component }) => component !== undefined && component === successor?.component);
         return {
@@ -76,7 +79,10 @@ export function leavingNames(cluster: ClusterFacts, owner: string, departures: D
         .map(({ nodeName }) => nodeName);
 }
 
-/** Names of the program's Nodes that are in service and in no turn. Empty while a Node has yet to leave. */
+/**
+ * Names of the program's Nodes that are schedulable and have no unfinished change. Empty while any Node is still due
+ * for removal.
+ */
 export function settledNodes(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
     if (leavingNames(cluster, owner, departures).some((name) => nodeNamed(cluster.nodes, name))) return [];
     const idle = cluster.nodes.filter((node) => !node.unschedulable && unfinishedWork(node).length === 0);
@@ -84,8 +90,9 @@ export function settledNodes(cluster: ClusterFacts, owner: string, departures: D
 }
 
 /**
- * The dropped nodes that a joining node succeeds: those of its own pool, or those of any pool if it is the first node of a new one. So
- * neither a new image nor a further node for one pool makes the deletion of another a replacement.
+ * The dropped nodes that a joining node replaces: those of its own pool, or of any pool if it is the first node of a
+ * new pool. For example, if a run deletes pool A and grows or reimages the existing pool B, B's new nodes do not
+ * replace A's.
  */
 export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, departures: Departures): RecordedNode[] {
     const { kind, owner, component, isReplacement } = joining;
@@ -98,7 +105,7 @@ export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, depart
     return ownPool.length > 0 || isOldPool || isReplacement === true ? ownPool : dropped;
 }
 
-/** Checks that a Node takes new pods. `isLeaving`: our own cordon says nothing about how the Node was before its drain. */
+/** Checks that a Node accepts new pods. With `isLeaving`, ignores the cordon that pulumi-mke has set for the drain. */
 export function openness(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
     const startup = startupTaints.map(parseTaint).map(identityOf);
     const left = node.taints.map(identityOf).filter((taint) => startup.includes(taint));

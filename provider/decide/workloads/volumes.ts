@@ -35,14 +35,14 @@ export function isPinnedTo({ labels }: Located, { nodeTerms }: PersistentVolume)
 
 export interface VolumeFacts {
     readonly node: Located;
-    /** On that Node. */
+    /** The pods on `node`. */
     readonly pods: readonly WorkloadPod[];
     readonly volumes: readonly PersistentVolume[];
     readonly remaining: readonly Located[];
 }
 
 export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts): StrandedVolume[] {
-    // These end with their pod or their Node by design.
+    // Ephemeral claims and the claims of DaemonSets are not meant to outlive their pod or Node.
     const disposable = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
     );
@@ -58,7 +58,10 @@ export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts)
     });
 }
 
-/** Kubernetes lifts its own taints by itself. */
+/**
+ * Whether the pod tolerates the Node's taints. Ignores `node.kubernetes.io/` taints, which Kubernetes removes
+ * automatically.
+ */
 function admits({ taints }: Located, pod: WorkloadPod | undefined): boolean {
     const lasting = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),

@@ -65,8 +65,8 @@ function requireStableFacts({ inputs, clusterFacts: cluster, isRepair, departure
 }
 
 /**
- * After a membership change: every other member of the baseline is still there and healthy, nothing else came or went, and
- * the cluster is as sound as before (MKE 4 "Add nodes", "Etcd state verification (post-check)").
+ * Verifies after a membership change that all other members are still present and healthy, that no other member has
+ * joined, and that the cluster has no new problems (MKE 4 "Add nodes", "Etcd state verification (post-check)").
  */
 export const verifyMembership = stage(
     "verifying etcd",

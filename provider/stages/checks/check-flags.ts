@@ -14,7 +14,7 @@ export interface InstalledBinary {
     readonly path: string;
 }
 
-/** Has that binary parse `installFlags`. Changes nothing on its host. */
+/** Validates `installFlags` with the given k0s binary. Changes nothing on its host. */
 export const checkFlags = onlyWhere(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {

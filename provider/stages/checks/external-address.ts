@@ -24,7 +24,10 @@ const CHECKING = "checking the external address";
 
 type Reason = "removal" | "stop";
 
-/** How many milliseconds a finding may take to improve, within `timeouts.api`. Registering a target takes minutes. */
+/**
+ * Milliseconds to wait for each result to improve, capped by `timeouts.api`. A load balancer takes minutes to register
+ * a target.
+ */
 const WARM_UP: Record<Reason, Partial<Record<Coverage, number>>> = {
     removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
     stop: { sole: 30_000 },
@@ -96,9 +99,10 @@ async function checkStop(operation: Controller, alone: Departure, deadline: Dead
 /** `alone`: the departure as if all other controllers stayed. */
 async function checkRemoval(operation: Controller, alone: Departure, deadline: Deadline): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
-    // A node leaves ahead of its machine before the program has declared any controller.
+    // A node whose machine is being replaced is removed before the program declares any controller, which must not
+    // count as a destroy.
     if (handover?.rejoins === undefined && isClusterEnding(clusterFacts, inputs, departures())) {
-        // A targeted destroy looks the same.
+        // Still warn, because a targeted destroy cannot be distinguished from a full one.
         if ((await sampleCoverage(operation, alone)) === "sole")
             log.warn(
                 `${nameOf(operation)} ${FINDINGS.sole}. If other controllers stay, register them with the load balancer`,
@@ -110,11 +114,13 @@ async function checkRemoval(operation: Controller, alone: Departure, deadline: D
     const coverage = await untilCovered(operation, { ...alone, staying, spreads }, "removal", deadline);
     if (coverage === "departing" || coverage === "dead") throw refusal(operation, FINDINGS[coverage]);
     if (coverage === "partial" || coverage === "unknown") log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}`);
-    // The next standby may leave too. It is then tested in its own turn.
+    // The standby may be due for removal too, in which case its own delete repeats this test.
     return coverage === "sole" ? requireFailover(operation, alone) : undefined;
 }
 
-/** Returns the last finding once its time is up. */
+/**
+ * Polls until the address reaches a remaining controller. Returns the last result once its `WARM_UP` time has passed.
+ */
 function untilCovered(
     operation: Controller,
     departure: Departure,

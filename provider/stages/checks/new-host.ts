@@ -10,7 +10,7 @@ import { commandDeadline } from "../timing";
 
 const WAITING = "waiting for cloud-init";
 
-/** Returns whether it has finished. User data may itself wait for k0s, so a timeout only warns. */
+/** Returns whether cloud-init has finished. User data may itself wait for k0s, so a timeout only warns. */
 export const waitForCloudInit = milestone(
     WAITING,
     ({ timeouts }) => timeouts.connect,

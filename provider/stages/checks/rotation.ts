@@ -1,4 +1,4 @@
-/** After a controller's turn, the external address must work as well as it did before (safety.md 37). */
+/** After a controller restarts, the external address must work as well as it did before (safety.md 37). */
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { hasResponse, isInRotation, respondersIn } from "../../decide/state/external-address";
@@ -12,7 +12,7 @@ import { balancedMember, sample } from "./external-address";
 
 const RETURNING = "waiting for the load balancer";
 
-/** For a controller's baseline. */
+/** Records, before a change, whether the external address responds and the load balancer routes to this controller. */
 export async function measureRotation(operation: HostOperation): Promise<NodeHealth> {
     const own = balancedMember(operation)?.id;
     if (own === undefined) return {};
@@ -22,7 +22,10 @@ export async function measureRotation(operation: HostOperation): Promise<NodeHea
     return allPassed(hasResponse(samples) ? [CHECK.external] : []);
 }
 
-/** A controller that was in rotation must be so again. Behind any other balancer, the address must respond again. */
+/**
+ * Waits until the load balancer routes to the controller again. If it was not in rotation before, the address only has
+ * to respond.
+ */
 export const waitForRotation = onlyWhere(
     (operation: HostOperation) =>
         [CHECK.balanced, CHECK.external].some((check) => check in expectedOf(operation)) &&
@@ -44,7 +47,7 @@ export const waitForRotation = onlyWhere(
 
 async function probeRotation(operation: HostOperation): Promise<Look<string>> {
     const { clusterFacts, peerAddress } = operation;
-    // The facts may predate its recovery.
+    // Treat the member as healthy, because the facts may have been read before it recovered.
     const members = clusterFacts.members
         .filter(({ peerHosts }) => shareAddress(peerHosts, [peerAddress]))
         .map((own): Member => ({ ...own, health: "healthy" }));

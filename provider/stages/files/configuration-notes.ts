@@ -7,7 +7,10 @@ import { RefusedError, unchanged } from "../../basics/errors";
 import { commandDeadline } from "../timing";
 import type { HostOperation } from "../operation";
 
-/** What a joiner has to share with the cluster (service addresses, encryption) is not known without the helper's k0s.yaml. */
+/**
+ * Refuses a join if the helper controller's k0s.yaml is missing. It is the source of shared settings, such as service
+ * addresses and encryption.
+ */
 export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOperation, stage: string): void {
     const { lostConfig, helper } = cluster;
     if (lostConfig === undefined) return;
@@ -24,8 +27,9 @@ export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOp
 }
 
 /**
- * etcd that finds the data of a member goes on as that member instead of joining, and a reset of k0s leaves these directories
- * alone. Those of the cluster count although a joiner keeps its data with k0s: the host was a controller with them.
+ * Refuses a host with data in a custom etcd directory. `k0s reset` does not empty these, and etcd would resume as the
+ * old member instead of joining. The cluster's custom directories are checked although a joiner uses k0s's default,
+ * because the host may have used them as a former controller.
  */
 export async function refuseEtcdLeftovers(operation: HostOperation, stage: string, deadline: Deadline): Promise<void> {
     const { cluster, target, inputs, hostFacts } = operation;
@@ -53,7 +57,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
     });
 }
 
-/** A reset of k0s empties its own directories only. */
+/** Logs the custom etcd directories, which `k0s reset` does not empty. */
 export function tellEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster" | "log">): void {
     const directories = etcdDirectoriesIn(cluster.config);
     if (directories.length === 0) return;
@@ -63,7 +67,10 @@ export function tellEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster
     );
 }
 
-/** Says what a person may not expect of the configuration that the joining controller gets. */
+/**
+ * Logs potentially surprising details of a joining controller's configuration, such as settings that it does not
+ * inherit.
+ */
 export function tellConfiguration(operation: HostOperation): void {
     const { cluster, clusterFacts, hostFacts, peerAddress, log } = operation;
     const { api, storage } = treeOf(treeOf(cluster.config)["spec"]);
@@ -80,7 +87,7 @@ export function tellConfiguration(operation: HostOperation): void {
     for (const note of notes) log.line(note, "quiet");
 }
 
-/** With `default_pull_policy: Never` k0s starts nothing that is not in the images' directory, and Ready is waited for in vain. */
+/** Reports a missing image bundle. With `default_pull_policy: Never`, the Node cannot become Ready without one. */
 export async function tellImages({ cluster, target, inputs, log }: HostOperation): Promise<void> {
     const { images } = treeOf(treeOf(cluster.config)["spec"]);
     if (inputs.role === "controller" || treeOf(images)["default_pull_policy"] !== "Never") return;

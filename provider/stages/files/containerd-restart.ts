@@ -8,7 +8,10 @@ const PID_FILE = "/run/k0s/containerd.pid";
 /** Milliseconds. k0s stops containerd 3 s after the last change to a drop-in, and starts it 5 s later (k0s 1.36.3). */
 const RESTART_TIMEOUT = 15_000;
 
-/** Follows a change to the drop-ins. Without it, the old containerd would start the probe pod. */
+/**
+ * Waits for the restart that follows a changed drop-in, so that the health check's pod is started by the new
+ * containerd.
+ */
 export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {
     const readPid = async (): Promise<string | undefined> => (await target.readFile(PID_FILE, deadline))?.toString();
     const before = await readPid();

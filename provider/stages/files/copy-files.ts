@@ -5,7 +5,7 @@ import { RefusedError } from "../../basics/errors";
 import type { HostOperation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
 
-/** What the helper and the target have at the same paths. */
+/** The state of one path on the helper controller and on the target host. */
 export interface BothSides {
     readonly helper: FileFacts;
     readonly target: FileFacts;
@@ -14,18 +14,18 @@ export interface BothSides {
 /** Files and directories that the target gets from the helper. Contents are held in memory only. */
 export interface CopyPlan {
     readonly files: readonly PlannedFile[];
-    /** Those that are missing, outer ones first. */
+    /** Directories to create, parents first. */
     readonly directories: readonly OwnedPath[];
-    /** What is there already and belongs to a user that is gone: what an earlier node wrote before it was removed. */
+    /** Existing paths whose owner no longer exists, such as the logs of a node that was removed from this host. */
     readonly orphans: readonly OwnedPath[];
 }
 
 export interface PlannedFile extends OwnedPath {
-    /** undefined: an earlier run of ours has written it; only its owner may still be to be set. */
+    /** Undefined if an earlier run has already written the file, so that only its owner may need to be set. */
     readonly content: Buffer | undefined;
 }
 
-/** Looks at paths and all directories above them, on both sides. */
+/** Inspects the paths and all their parent directories on both hosts. */
 export async function lookAtBoth(
     { cluster, target }: HostOperation,
     paths: readonly string[],
@@ -46,7 +46,7 @@ export async function lookAtBoth(
     );
 }
 
-/** `/etc` and `/etc/k0s` of `/etc/k0s/audit.yaml`, outer ones first. */
+/** For example, `/etc` and `/etc/k0s` for `/etc/k0s/audit.yaml`. */
 export function directoriesAbove(path: string): string[] {
     const above: string[] = [];
     for (let at = posix.dirname(path); at !== "/" && at !== "."; at = posix.dirname(at)) above.unshift(at);
@@ -54,8 +54,8 @@ export function directoriesAbove(path: string): string[] {
 }
 
 /**
- * The directories these paths need, as they are on the helper: those that the target lacks, and those that an earlier run of
- * ours made.
+ * The parent directories that the target lacks or that an earlier run created, with their owners and modes on the
+ * helper.
  */
 export function missingDirectories(
     operation: HostOperation,
@@ -73,12 +73,15 @@ export function missingDirectories(
     });
 }
 
-/** True for a file that an earlier run of ours has put there. */
+/** True if the host's marker file records that pulumi-mke created this file. */
 export function isOurs(operation: Machine, path: string): boolean {
     return putOn(operation)?.files.includes(path) === true;
 }
 
-/** Puts what is planned onto the target, for root at first: the owners may be users that k0s makes when it is installed. */
+/**
+ * Writes the planned files and returns their number. Root owns them at first, because `k0s install` may have yet to
+ * create their owners.
+ */
 export async function putCopies(operation: HostOperation, plan: CopyPlan, deadline: Deadline): Promise<number> {
     const { target } = operation;
     const { files, directories } = plan;
@@ -94,7 +97,7 @@ export async function putCopies(operation: HostOperation, plan: CopyPlan, deadli
     return copied;
 }
 
-/** The content of a file on the helper. It existed a moment ago. */
+/** Throws if the file has disappeared since it was inspected. */
 export async function readOnHelper(
     { cluster }: HostOperation,
     stage: string,

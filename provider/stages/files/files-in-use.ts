@@ -79,7 +79,10 @@ export async function missingFilesWarning(
     return `k0s.yaml refers to missing files, so k0s will fail at its next start: ${describe(missing)}. ${RESTORE}`;
 }
 
-/** References are recognised by their names. In a k0s.yaml that is already in use, only the certain ones count. */
+/**
+ * Finds referenced files that do not exist. References are guessed from argument names, so for a k0s.yaml that is
+ * already in use, only `CONTROL_PLANE` settings are checked.
+ */
 async function missingFiles(
     node: Configured,
     config: PlannedContent | undefined,
@@ -107,7 +110,7 @@ async function referencesOf(
     return fileReferences(target, parsed(content ?? ""), inputs.dataDir, deadline, pending);
 }
 
-/** A text that is not YAML names no files. The parser's message would quote it. */
+/** Returns undefined for invalid YAML. The parser's error is dropped, because it may quote secrets. */
 function parsed(content: string): unknown {
     try {
         return parseK0sYaml(content);

@@ -9,13 +9,13 @@ import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "labelling for SELinux";
-/** A rule of SELinux takes seconds. */
+/** Adding an SELinux rule takes several seconds. */
 const LABEL_SECONDS = 2 * COMMAND_SECONDS;
 
 /**
- * Where SELinux is enabled: adds the rules that k0s asks for, those that are missing, and labels what is there (MKE 4 "Add nodes",
- * "SELinux labels"). Skipped without the tools, which preflight requires if the labels matter.
- * Fails if the host has another label for the same paths.
+ * If SELinux is enabled, adds the missing file context rules that k0s requires and relabels existing files (MKE 4 "Add
+ * nodes", "SELinux labels"). Skipped without the SELinux tools, which preflight requires if the labels matter. Fails if
+ * the host has a conflicting rule.
  */
 export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { target, hostFacts } = operation;
@@ -33,7 +33,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
     return `${hostFacts.selinux}, ${counted(add.length, "rule")} added`;
 });
 
-/** What k0s unpacked at its first start has the label of its directory until then; left out where the host has no SELinux. */
+/** Relabels the binaries that k0s unpacked at its first start, which have inherited their directory's label. */
 export const relabelSelinux = onlyWhere(
     canLabel,
     stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Machine, deadline: Deadline) => {
@@ -42,7 +42,7 @@ export const relabelSelinux = onlyWhere(
     }),
 );
 
-/** Takes away the rules that we added, and nothing that somebody else took away before. */
+/** Deletes the rules that pulumi-mke added, if they still exist. */
 export async function unlabelSelinux(machine: Machine, deadline: Deadline): Promise<void> {
     const ours = putOn(machine)?.selinux ?? [];
     if (ours.length === 0) return;

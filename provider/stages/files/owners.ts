@@ -5,10 +5,13 @@ import type { HostFile } from "../../model/inputs";
 import type { Installation } from "../operation";
 import { putOn } from "../record-operation";
 
-/** Users that `k0s install controller` makes, each with a group of its name (k0s 1.36.3, its source). */
+/** The users that `k0s install controller` creates, each with a group of the same name (k0s 1.36.3). */
 const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler", "keepalived"];
 
-/** The same number is another user on another machine, so that a secret would be his. */
+/**
+ * Refuses if a file's user or group does not exist on the host. Copying the numeric ID instead could expose a secret to
+ * an unrelated user.
+ */
 export async function refuseUnknownOwners(
     operation: Installation,
     paths: readonly OwnedPath[],
@@ -34,18 +37,18 @@ export async function refuseUnknownOwners(
     });
 }
 
-/** Where one of the program's files is to lie, and whose it is to be. */
+/** The path, mode and owner of an entry of the `files` input. */
 export function ownedPath(path: string, { mode, owner, group }: HostFile): OwnedPath {
     return { path, mode: parseInt(mode, 8), user: owner, group };
 }
 
-/** Until k0s has made its users, root has what is to be theirs. */
+/** Substitutes root for an owner that `k0s install` has not created yet. */
 export function ownedNow(operation: Installation, path: OwnedPath): OwnedPath {
     const isInstalled = operation.hostFacts.units.controller !== undefined;
     return isInstalled || !isForK0s(operation, path) ? path : { ...path, user: "root", group: "root" };
 }
 
-/** Of the program's files those that we put there for users whom k0s makes when it is installed. */
+/** The entries of `files` that pulumi-mke wrote and whose owners are created by `k0s install`. */
 export function filesForK0s(operation: Installation): OwnedPath[] {
     const ours = putOn(operation)?.files ?? [];
     return Object.entries(operation.inputs.files)
@@ -58,7 +61,7 @@ function isForK0s(operation: Installation, { user, group }: OwnedPath): boolean 
     return comeWithK0s.has(user) || comeWithK0s.has(group);
 }
 
-/** Those that k0s.yaml names in `spec.installConfig.users`, too. A worker gets none. */
+/** The users that `k0s install` creates, including those in `spec.installConfig.users`. It creates none on a worker. */
 function usersOfK0s({ kind, cluster }: Installation): ReadonlySet<string> {
     if (kind === "worker") return new Set();
     const { spec } = (cluster.config ?? {}) as {

@@ -19,7 +19,6 @@ import { ownedNow, ownedPath, refuseUnknownOwners } from "./owners";
 
 const CHECKING = "checking files";
 const COPYING = "copying files";
-/** Of the directories that are made. */
 const DIRECTORY_MODE = 0o755;
 
 interface WantedFile extends OwnedPath {
@@ -27,18 +26,18 @@ interface WantedFile extends OwnedPath {
     readonly sum: string;
 }
 
-/** What the host lacks of the program's files. */
+/** The changes that make the host match the `files` input. */
 interface FilesPlan {
     readonly write: readonly (WantedFile & { readonly isNew: boolean })[];
-    /** Ours, with the content that they are to have; `noted`: in the marker. */
+    /** Managed files whose content is already correct. `noted`: the file's entry in the host's marker. */
     readonly keep: readonly (OwnedPath & { readonly noted: string })[];
-    /** Outer ones first. */
+    /** Directories to create, parents first. */
     readonly directories: readonly string[];
 }
 
 const hasFiles = ({ inputs }: Installation): boolean => Object.keys(inputs.files).length > 0;
 
-/** Refuses, before anything is changed, what would overwrite a file that is not ours. */
+/** Refuses, before any change, to overwrite a file that pulumi-mke did not create. */
 export const checkFiles = onlyWhere(
     hasFiles,
     stage(
@@ -50,7 +49,7 @@ export const checkFiles = onlyWhere(
     ),
 );
 
-/** Writes what is missing or has another content. k0s is not restarted: it reads most files when it starts. */
+/** Writes missing and changed files. Does not restart k0s, which reads most files only at startup. */
 export const putFiles = onlyWhere(
     hasFiles,
     milestone(
@@ -80,7 +79,9 @@ export const putFiles = onlyWhere(
     ),
 );
 
-/** Takes away what the program names no longer; `before`: what it named. A file that was there before us is none of these. */
+/**
+ * Deletes the files that the program no longer lists, if pulumi-mke created them. `before`: the previous `files` input.
+ */
 export const dropFiles = onlyWhere(
     (operation: Installation, before: NodeInputs["files"]) => obsoleteFiles(operation, before).length > 0,
     stage(
@@ -136,7 +137,7 @@ async function keepPreviousBundle(operation: Installation, path: string, deadlin
     await operation.target.moveFile(path, previous, deadline);
 }
 
-/** Files may have several GB: what the probe knows of ours is not read again. */
+/** Reuses the host probe's checksums of managed files, because a file may be several GB. */
 async function planFiles(operation: Installation, doing: string, deadline: Deadline): Promise<FilesPlan> {
     const { inputs, hostFacts, target } = operation;
     const wanted = await Promise.all(Object.entries(inputs.files).map(([path, file]) => wantedFile(path, file)));

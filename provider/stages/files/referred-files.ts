@@ -17,9 +17,9 @@ export async function referredFiles(
 }
 
 /**
- * Files that a controller's configuration refers to and those that these name in turn, each once; what the components write and
- * what k0s makes itself left out. `config`: its k0s.yaml, parsed. A path whose use its name does not tell counts where there
- * is a file. `pending`: files that count as already written.
+ * Lists the files that a parsed k0s.yaml refers to, directly or through other files. Omits outputs, such as logs, and
+ * files that k0s generates. A path of unknown purpose is included only if it is an existing file. `pending`: files that
+ * count as already written.
  */
 export async function fileReferences(
     host: Host,

@@ -23,8 +23,9 @@ const UPGRADE_CONTROLLERS_FIRST =
 export const PARALLEL_COPIES = 10;
 
 /**
- * Puts the k0s program on the host in the wanted version (default: the helper's): already there, else from a local file,
- * else from `downloadUrl`, else from a registry through us, else copied from the helper through us.
+ * Installs the k0s binary, unless the host already has the wanted version (default: the helper controller's). Uses the
+ * first available source: `localPath`, `downloadUrl`, `ociArtifact`, or a copy from the helper. The last two are
+ * streamed through this process.
  */
 export const stageBinary = milestone(
     STAGE,
@@ -127,7 +128,7 @@ async function putLocalFile(
     return "from a local file";
 }
 
-/** Through this process, so that the registry's login never gets to the host. */
+/** Streams the binary through this process, so that the registry credentials never reach the host. */
 async function putArtifact(operation: Receiver, artifact: string, path: string, deadline: Deadline): Promise<string> {
     const { registry, reference } = await openRegistry(operation, artifact, STAGE);
     const layer = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);

@@ -23,14 +23,17 @@ import { answer, nothingToDo, onlyWhere, stage } from "../stage";
 import { COMMAND_SECONDS, CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking configuration files";
-/** An owner without a name. */
+/** Matches a numeric owner, which means that the host has no such user. */
 const IS_NUMBER = /^\d+$/;
 const TOPIC: Topic = "configuration-files";
 
-/** What became of one path that the configuration names. */
+/** The paths that the configuration refers to, grouped by the action they need. */
 interface Findings {
     readonly copy: PlannedFile[];
-    /** Directories that are to exist, or whose own directories are. */
+    /**
+     * Directories that the configuration refers to directly. `needed` lists the paths whose parent directories must
+     * exist.
+     */
     readonly directories: OwnedPath[];
     readonly orphans: OwnedPath[];
     readonly needed: string[];
@@ -38,19 +41,20 @@ interface Findings {
     readonly different: FileReference[];
 }
 
-/** One look at the files of a configuration, and what has come of it so far. */
+/** The context and accumulated findings of one scan of a configuration's files. */
 interface Survey {
     readonly operation: HostOperation;
-    /** Named by the program for this node alone, so that a file it finds there is meant. */
+    /** Paths from this node's own `k0sConfig`. An existing file at such a path may differ from the helper's. */
     readonly chosenHere: ReadonlySet<string>;
     readonly found: Findings;
     readonly deadline: Deadline;
 }
 
 /**
- * Finds the files that the joining controller's configuration refers to, and those that these refer to, on the helper and on
- * the target (MKE 4 "Add nodes", "Control plane configuration sync"; safety.md 17). Changes nothing. Fails where a file is on neither
- * side, where the target has another one of that name that is not ours, and where an owner will not exist there.
+ * Plans which files a joining controller must copy from the helper controller: those that its k0s.yaml refers to,
+ * directly or indirectly (MKE 4 "Add nodes", "Control plane configuration sync"; safety.md 17). Changes nothing.
+ * Refuses if a file exists on neither host, would overwrite a different unmanaged file, or has an owner that the target
+ * lacks.
  */
 export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     refuseLostConfiguration(operation, STAGE);
@@ -100,7 +104,7 @@ export const syncConfiguration = stage(
     },
 );
 
-/** Once k0s has made its users, so that its API server can read what it read on the helper. */
+/** Sets the files' owners once `k0s install` has created its users, so that the API server can read them. */
 export const giveOwners = onlyWhere(
     (operation: Installation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
     stage(
@@ -129,12 +133,12 @@ function referencesOf({
     };
 }
 
-/** k0s makes it, or it is one of the program's own files, which are there before k0s is. */
+/** True if the file needs no copy: k0s generates it, or the `files` input provides it before k0s is installed. */
 function comesOtherwise(path: string, { inputs }: Pick<HostOperation, "inputs">): boolean {
     return isMadeByK0s(path, inputs.dataDir) || path in inputs.files;
 }
 
-/** Notes what is to be done about one path. Answers the content that the node will have there, to look for further files. */
+/** Adds one path to the findings. Returns the file's future content, which may refer to further files. */
 async function judge(
     survey: Survey,
     reference: FileReference,
@@ -142,7 +146,7 @@ async function judge(
 ): Promise<Buffer | undefined> {
     const { operation, chosenHere, found, deadline } = survey;
     const { path, use } = reference;
-    // It lies in the helper's data directory, and this node's is another one.
+    // k0s generated the file in the helper's data directory, but this node uses a different directory.
     if (isMadeByK0s(path, operation.cluster.helperFacts.dataDir)) {
         found.missing.push(reference);
         return undefined;
@@ -165,7 +169,10 @@ async function judge(
     return undefined;
 }
 
-/** The target's file counts where the helper has none to compare it with, and where the program means it. */
+/**
+ * The target keeps its existing file if the helper has none, or if the node's own `k0sConfig` refers to that unmanaged
+ * file.
+ */
 function keepsItsOwn({ operation, chosenHere }: Survey, path: string, { helper, target }: BothSides): boolean {
     if (target.kind !== "file") return false;
     return helper.kind !== "file" || (chosenHere.has(path) && !isOurs(operation, path));
@@ -189,7 +196,7 @@ async function judgeFile(
     return content;
 }
 
-/** Neither side has a file there. */
+/** Handles a path that is a regular file on neither host. */
 function judgeNoFile(
     reference: FileReference,
     helper: FileFacts,
@@ -197,18 +204,19 @@ function judgeNoFile(
     found: Findings,
 ): void {
     const { path, use } = reference;
-    // A socket or a device: what makes it is not a matter of configuration.
+    // A socket or a device is created by another service, and cannot be copied.
     if (helper.kind === "other") return;
     if (helper.kind === "directory") found.directories.push(helper);
     const isNeeded = helper.kind === "directory" || (use === "unknown" && hasDirectory(path, seen));
     if (isNeeded) found.needed.push(path);
-    // What only looks like a path need not be one: the helper does without.
+    // Only a known input must exist. Any other value may merely resemble a path, since the helper runs without it.
     else if (use === "input") found.missing.push(reference);
 }
 
 /**
- * Its directory is to exist. Logs stay when a node is removed, while k0s's users go, and their numbers may be others the next
- * time: an API server that cannot go on with its audit log does not start.
+ * Ensures that the directory of an output, such as an audit log, exists and has a valid owner. A removal keeps logs but
+ * deletes k0s's users, which may get other UIDs next time. An API server that cannot append to its audit log does not
+ * start.
  */
 function judgeOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: Findings): void {
     found.needed.push(path);
@@ -229,7 +237,9 @@ function planEmptyLog({ operation, found }: Survey, path: string, { helper, targ
     found.copy.push({ path, mode, user, group, content: isMissing ? Buffer.alloc(0) : undefined });
 }
 
-/** The argument's name does not tell, a directory of its own is there and the file is not: the program will make it. */
+/**
+ * True if the path's directory exists on the helper. A missing file of unknown purpose is then assumed to be an output.
+ */
 function hasDirectory(path: string, seen: ReadonlyMap<string, BothSides>): boolean {
     return seen.get(directoryOf(path))?.helper.kind === "directory";
 }

@@ -10,8 +10,8 @@ import { COMMAND_SECONDS } from "../timing";
 const CONFIG_MODE = 0o600;
 
 /**
- * Writes the controller's k0s.yaml: the helper's, stripped of what belongs to the helper, with the joiner's addresses and name, and
- * the user's `k0sConfig` over it. The files it refers to were seen to before (`planConfiguration`).
+ * Writes a joining controller's k0s.yaml: that of the helper controller, with this node's addresses instead of the
+ * host-specific settings, merged with `k0sConfig`. `planConfiguration` has already handled the files that it refers to.
  */
 export const writeConfiguration = stage(
     "writing configuration",

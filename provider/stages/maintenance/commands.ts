@@ -17,7 +17,7 @@ export const runMaintenanceCommands = onlyWhere(
     milestone(RUNNING, limit, (machine: Machine, deadline: Deadline) => run(machine, "commands", RUNNING, deadline)),
 );
 
-/** Runs while the maintenance is still recorded, so a failure holds the other nodes back. */
+/** Runs before the maintenance is marked complete, so that a failure stops the rollout to other nodes. */
 export const runVerification = onlyWhere(
     has("verify"),
     milestone(VERIFYING, limit, (machine: Machine, deadline: Deadline) => run(machine, "verify", VERIFYING, deadline)),
@@ -32,7 +32,7 @@ function run(machine: Machine, list: List, stage: string, deadline: Deadline): P
     return runCommands(machine, commandsOf(machine, list), described, deadline);
 }
 
-/** A maintenance may be given up while one of its commands is still running. */
+/** Waits for a command that may still be running from an abandoned maintenance. */
 export const waitForCommands = stage(
     WAITING,
     ({ timeouts }) => timeouts.hook,

@@ -1,4 +1,4 @@
-/** Commands and reboots can change anything. These stages update the facts of the turn's operation in place. */
+/** Maintenance commands and reboots can change anything, so these stages refresh the operation's facts in place. */
 import type { Deadline } from "../../basics/deadline";
 import { nodeNamed } from "../../model/named";
 import { refuseRenamed } from "../node/wait-for-node";
@@ -16,7 +16,10 @@ export const probeAgain = stage(
     },
 );
 
-/** Returns true if the Node was deleted meanwhile, for example by a cloud controller. The members stay those that were planned with. */
+/**
+ * Returns true if the Node was deleted meanwhile, for example by a cloud controller. Does not refresh the etcd member
+ * list of the plan.
+ */
 export const readNodesAgain = stage(
     "reading the Nodes again",
     CHECK_SECONDS,

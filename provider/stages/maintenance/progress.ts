@@ -11,7 +11,7 @@ import { annotateProgress } from "../record-turn";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-/** The marker lets a later run resume. */
+/** Records the started maintenance in the host's marker file, so that a later run can resume it. */
 export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
@@ -45,7 +45,10 @@ export const completeMaintenance = stage(
     },
 );
 
-/** For the next marker: keeps an ID that the program removes, so that adding it again starts nothing. */
+/**
+ * Keeps a `maintenance.id` that the program has removed among the completed IDs, so that adding it again triggers no
+ * maintenance.
+ */
 export function rememberRemovedId(
     { inputs, hostFacts, progress }: HostOperation,
     { maintenance: old }: NodeInputs,
@@ -55,7 +58,10 @@ export function rememberRemovedId(
     progress.maintenance = { ...record, done: withIds(record?.done ?? [], old.id) };
 }
 
-/** Publishes the order of the IDs, from which a node that joins later can recognise a revert. */
+/**
+ * Annotates the node with the history of its maintenance IDs, so that a node that joins later can recognise a revert to
+ * an older ID.
+ */
 export async function publishIds(operation: HostOperation, { completed }: Maintenance): Promise<void> {
     const known = requestedIds(annotatedObject(nodeInCluster(operation)));
     const ids = withIds(known, ...completed.done.map(digestOfId));

@@ -19,7 +19,9 @@ const ATTEMPT = 20_000;
 /** `needs-restarting` loads the package database. */
 const ASKING_SECONDS = 300;
 
-/** The names under which a command may install the tool. */
+/**
+ * Matches a maintenance command that may install `needs-restarting`, in which case the tool need not exist beforehand.
+ */
 const TOOL_PACKAGES = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
 
 export const checkRebootTool = onlyWhere(

@@ -106,7 +106,7 @@ async function proveGone({ cluster, inputs }: Operation, { name, memberId }: Etc
     });
 }
 
-/** k0s never deletes it, and a stale one stops later controller updates (observed.md 9). */
+/** k0s never deletes a ControlNode, and a stale one blocks later controller updates (observed.md 9). */
 export const deleteControlNode = stage(
     "deleting the ControlNode",
     COMMAND_SECONDS,
@@ -160,7 +160,10 @@ export const releaseLeadership = stage(
     },
 );
 
-/** Only after the leave is proven: the k0s leader waits for ever for a lease that is missing (observed.md 2). */
+/**
+ * Must run after the member has left etcd, because the k0s leader would wait forever for a missing Lease
+ * (observed.md 2).
+ */
 export const deleteControllerLeases = action(
     async (operation: Operation, leaver: Leaver) => {
         for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {

@@ -18,11 +18,11 @@ import { notePut, putOn } from "../record-operation";
 import { nothingToDo, onlyWhere, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
-/** Where MKE 4 installs it (observed.md 13). */
+/** The path of MKE 4's etcd maintenance binary (observed.md 13). */
 export const ETCD_MAINTENANCE = "/usr/local/bin/etcd-maintenance";
 const STAGE = "installing etcd maintenance";
 
-/** The service as the helper has it. */
+/** The service's definition on the helper controller. */
 export interface MaintenanceService {
     /** Units and drop-ins. */
     readonly unitFiles: readonly string[];
@@ -52,8 +52,8 @@ async function findMaintenance(
 }
 
 /**
- * Gives the controller the program, its unit and the files the unit names, as they are on the helper, and starts it (MKE 4 "Add nodes",
- * "Etcd maintenance service installation"). What the host has already stays, and is started all the same.
+ * Copies the binary, its unit and the files that the unit refers to from the helper controller, and starts the service
+ * (MKE 4 "Add nodes", "Etcd maintenance service installation"). An existing installation is kept, and also started.
  */
 const installMaintenance = stage(
     STAGE,
@@ -77,7 +77,7 @@ const installMaintenance = stage(
     },
 );
 
-/** Unit files and what they name, as far as the target lacks them or has them from an earlier run of ours. */
+/** Selects the unit files and referenced files that the target lacks, or that an earlier run wrote. */
 async function planFiles(
     operation: HostOperation,
     { unitFiles, texts }: MaintenanceService,
@@ -99,7 +99,10 @@ async function planFiles(
     return { plan, hasProgram: seen.get(ETCD_MAINTENANCE)?.target.kind !== "absent" };
 }
 
-/** Stops and removes the units that we installed, if any; their files go with all others that we put there. */
+/**
+ * Stops and removes the units that pulumi-mke installed. The files they use are deleted later, with all other managed
+ * files.
+ */
 export const removeEtcdMaintenance = onlyWhere(
     installedUnits,
     stage(

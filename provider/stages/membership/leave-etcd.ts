@@ -108,7 +108,10 @@ export const leaveById = milestone(
     },
 );
 
-/** The API may answer with errors for some seconds after a leader was removed (observed.md 4). */
+/**
+ * Retries a write to the EtcdMember, because the API may fail for a few seconds after etcd's leader is removed
+ * (observed.md 4).
+ */
 async function changeObject(operation: Operation, deadline: Deadline, change: () => Promise<void>): Promise<void> {
     await waitFor<true>({
         stage: STAGE,
@@ -116,7 +119,7 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
         deadline,
         seesItThrough: true,
         look: async () => {
-            // Without the lock its host may have joined again, and that member would be asked to leave.
+            // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
             await operation.held.prove();
             await change();
             return { done: true };

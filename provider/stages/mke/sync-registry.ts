@@ -159,7 +159,10 @@ function differ({ helper, target }: BothSides): boolean {
     return helper.sha256 !== target.sha256;
 }
 
-/** `registry.caCertificate`, for the registry that `k0s.ociArtifact` names; without one it is not known which registry is meant. */
+/**
+ * Writes `registry.caCertificate` for the registry of `k0s.ociArtifact`. Skipped without an artifact, because the
+ * registry is then unknown.
+ */
 async function putGivenCa(
     operation: HostOperation,
     [directory = DEFAULT_HOSTS_DIRECTORIES[0]]: readonly string[],

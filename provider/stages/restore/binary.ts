@@ -1,9 +1,11 @@
-/** A survivor that is also the target receives the backup's k0s before any controller is fenced. */
+/**
+ * When restoring onto a surviving controller, copies the backup's k0s version to it before any controller is stopped.
+ */
 import { stageFirstBinary } from "../files/stage-binary";
 import { type Machine, newProgress } from "../operation";
 import { commandDeadline } from "../timing";
 
-/** Not the path of an upgrade, which a reset deletes. */
+/** Differs from the staging path of an upgrade, because a reset deletes that path. */
 function besidePath({ inputs }: Machine): string {
     return `${inputs.k0s.installPath}.pulumi-mke-restore`;
 }

@@ -24,10 +24,12 @@ import { COMMAND_SECONDS } from "../timing";
 import type { Restoration } from "./restoration";
 
 const CHECKING = "checking the backup's files";
-/** In the data directory, whose disk is sized for the database and was checked by the plan. */
+/** Created in the data directory, whose free space the plan has checked. */
 const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
 
-/** Tells later restores, and one that runs at the same time, about this one. */
+/**
+ * Records the restored controller's address on the host, so that a concurrent or later restore detects this restore.
+ */
 export const claimHost = stage(
     "announcing the restore",
     COMMAND_SECONDS,
@@ -37,7 +39,10 @@ export const claimHost = stage(
     },
 );
 
-/** Runs once the other controllers are fenced, so that a later restore does not ask about them again. */
+/**
+ * Deletes the records of earlier restores onto controllers that are now fenced or lost, so that a later restore ignores
+ * them.
+ */
 export async function dropOldClaims(
     { target }: Machine,
     { archive, plan }: Restoration,
@@ -64,7 +69,7 @@ export const recordRestore = stage(
     (restoration: Restoration, deadline: Deadline) => markHost(restoration, undefined, deadline),
 );
 
-/** From here on, a resource may take the host over. */
+/** Marks the restore as complete, which allows a Pulumi resource to take over the host. */
 export const releaseHost = stage(
     "recording the restored cluster",
     COMMAND_SECONDS,
@@ -131,7 +136,7 @@ async function missingFiles(restoration: Restoration, deadline: Deadline): Promi
     });
 }
 
-/** A bundle may have gigabytes, so this lets the SSH connections send their keepalives. */
+/** Yields between chunks, so that hashing a bundle of several GB does not block SSH keepalives. */
 async function sha256Of({ content = Buffer.alloc(0) }: Entry): Promise<string> {
     const hash = createHash("sha256");
     for (const chunk of chunksOf(content)) await setImmediate(hash.update(chunk));
@@ -186,9 +191,9 @@ export const ownArchivedFiles = stage(
 );
 
 /**
- * The service is sealed from its first start: without etcd data, k0s fails on the placeholder token instead of creating a cluster.
- * `withKubelet` is false until the Nodes and API addresses of the old controllers are gone, because a starting kubelet could take over
- * an old Node, and its node-local load balancer would never learn another address.
+ * Installs the service with a placeholder join token, so that k0s fails instead of creating a cluster if its etcd data
+ * is missing. `withKubelet` is false until the Nodes and API addresses of the old controllers are gone, because a
+ * starting kubelet could take over an old Node, and its node-local load balancer would never learn another address.
  */
 export const installRestored = stage(
     "installing k0s",

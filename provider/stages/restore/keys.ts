@@ -33,8 +33,9 @@ export const readSecrets = milestone(
 );
 
 /**
- * Until a resource has taken the restored controller over, the program's EncryptionConfiguration may be from after a key rotation.
- * It must neither replace the restored one nor reach a joining controller.
+ * Refuses an EncryptionConfiguration in `files` that cannot decrypt the restored data, for example because the keys
+ * were rotated after the backup. Applies to the restored controller and to joining controllers, until a resource has
+ * taken over the restored one.
  */
 export async function requireRestoredKeys(operation: HostOperation): Promise<void> {
     const { kind, inputs, cluster, begunBefore } = operation;
@@ -67,7 +68,7 @@ async function restoredHost(
     deadline: Deadline,
 ): Promise<Host | undefined> {
     if (isRestored(hostFacts, cluster.helperFacts.clusterId)) return target;
-    // Any other helper has joined since, and so has passed this check.
+    // Any other helper controller joined after the restore, and has therefore passed this check.
     const marker = await cluster.helper.readFile(MARKER_PATH, deadline);
     return marker?.includes(JSON.stringify(RESTORED_OWNER)) === true ? cluster.helper : undefined;
 }

@@ -15,7 +15,10 @@ import { type Restoration, untilDone } from "./restoration";
 const STAGE = "waiting for the worker's pods";
 const RETRY = "Then run the command again.";
 
-/** A worker that the backup lacks, or has with other pod CIDRs, cannot start pods until its network is repaired. */
+/**
+ * Repairs the worker's pod network, then waits for its pods. The repair is needed if the backup lacks the Node or gives
+ * it other pod CIDRs.
+ */
 export const verifyWorkerPods = milestone(
     STAGE,
     ({ timeouts }) => timeouts.ready,

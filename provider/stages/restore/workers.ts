@@ -71,7 +71,10 @@ export const redirectWorker = milestone(
     },
 );
 
-/** undefined if the worker keeps its server, which may be the user's load balancer (safety.md 13). */
+/**
+ * The worker's new API server URL. Undefined if it keeps its current one, which may be the user's load balancer
+ * (safety.md 13).
+ */
 function newServerFor(
     { hostFacts: { apiServer = "" } }: Machine,
     { archive, plan, peerAddress }: Restoration,

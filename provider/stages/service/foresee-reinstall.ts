@@ -22,7 +22,7 @@ export const compareSettings = stage(
     },
 );
 
-/** The same, and checks the plan against the files and the k0s that the host has now. */
+/** Runs `compareSettings`, then validates the plan against the host's current files and k0s binary. */
 export const foreseeReinstall = action(async (operation: HostOperation, before: KnownSettings) => {
     const plan = await compareSettings(operation, before);
     if (plan?.config !== undefined) await requireFiles(operation, plan.config, commandDeadline());

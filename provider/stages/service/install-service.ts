@@ -130,7 +130,7 @@ export const startService = milestone("starting k0s", COMMAND_SECONDS, start);
 
 export const restartService = milestone("restarting k0s", ({ timeouts }) => timeouts.stop, restart);
 
-/** Enabled as well: an interrupted removal may have disabled it. */
+/** Also enables the service, because an interrupted removal may have disabled it. */
 export async function start({ target, kind, held }: Installation, deadline: Deadline): Promise<void> {
     await held.prove();
     await target.service("enable", kind, deadline);

@@ -20,36 +20,38 @@ import type { FileContent } from "./file-content";
 
 const STAGE = "comparing k0s settings";
 const TOPIC: Topic = "k0s-settings";
-/** k0s reads it from there once, to say what is wrong with it; gone with the next boot at the latest. */
+/**
+ * A temporary copy of the new k0s.yaml, for k0s to validate. It is in /run, so a leftover disappears at the next boot.
+ */
 const TRIAL_CONFIG = "/run/pulumi-mke-k0s.yaml";
 const CONFIG_MODE = 0o600;
-/** What `k0s install` says where it has nothing else to complain of (k0s 1.36.3, its source; observed). */
+/** The error of `k0s install` if its flags and configuration are valid but the service already exists (k0s 1.36.3). */
 export const NOTHING_WRONG = /Init already exists/;
 
 export interface PlannedContent extends FileContent {
     readonly content: string;
 }
 
-/** What is to be written to the host, and whether k0s has to start with it. */
+/** The files to write for changed k0s settings, and whether k0s must restart. */
 export interface ReinstallPlan {
     readonly unit: PlannedContent | undefined;
     readonly config: PlannedContent | undefined;
-    /** The service is to be given the variables of the program. */
+    /** The service's environment file must be rewritten. */
     readonly environment: boolean;
     readonly restart: boolean;
-    /** How its entry in MkeConfig is to change; undefined: nothing is to be written there. */
+    /** The change to the node's entry in MkeConfig, if any. */
     readonly entry: DecideHosts | undefined;
-    /** What k0s last came up with, as far as is known: to be put back where it does not come up. */
+    /** The last file contents known to work. They are restored if k0s fails to start. */
     readonly back: readonly FileContent[];
-    /** Of the record: everything that k0s may have been given since the program's last success. */
+    /** For the operation record: all settings that may have been applied since the last successful update. */
     readonly settings: readonly NodeSettings[];
-    /** For people. */
+    /** Messages for the log. */
     readonly notes: readonly string[];
 }
 
 /**
- * What the host needs so that its k0s runs as the program says, where it ran as `before` said: only the difference. undefined:
- * nothing. After a reinstall that did not end, k0s may not have started with what is there. Changes nothing.
+ * Plans the minimal change from the settings `before` to the program's, or returns undefined if none is needed. After
+ * an interrupted update, k0s may still need a restart although its files are current. Changes nothing.
  */
 export async function planReinstall(
     operation: HostOperation,
@@ -88,8 +90,8 @@ export async function planReinstall(
 }
 
 /**
- * What is there may be of a run that was killed before k0s came up with it: its own earlier text is not known any more. Or it
- * was put back already, and is itself the way back (`found`).
+ * Reconstructs the file contents for a rollback from `lastGood`. The current files may be untested ones from a killed
+ * run, whose originals are lost. If they were already rolled back, they are used as they are (`found`).
  */
 async function wayBack(
     operation: HostOperation,
@@ -107,7 +109,7 @@ async function wayBack(
     ];
 }
 
-/** Looked for only where the program changed them: an adopted node keeps what it has. */
+/** Compares the environment only if the program has changed it, so that an adopted node keeps its own. */
 async function environmentChange(
     operation: HostOperation,
     before: readonly NodeSettings[],
@@ -119,7 +121,7 @@ async function environmentChange(
     return planEnvironment(operation, environment, deadline);
 }
 
-/** Asked only where flags change, in a cluster with MKE. */
+/** Reads MkeConfig only if the flags have changed and the cluster runs MKE. */
 async function entryChange(
     { cluster, clusterFacts, inputs, peerAddress }: HostOperation,
     before: readonly NodeSettings[],
@@ -133,7 +135,7 @@ async function entryChange(
         : undefined;
 }
 
-/** One file. */
+/** The change to one file, and its rollback. */
 interface FilePlan {
     readonly change: PlannedContent | undefined;
     readonly back: readonly FileContent[];
@@ -161,14 +163,14 @@ async function unitChange(
     if (content === undefined || args === undefined || !isAsInstalled(args, kind)) {
         throw refused(operation, `${path} is not in the format that \`k0s install\` writes`);
     }
-    // A drop-in with a command of its own would go on winning.
+    // A drop-in that overrides the command would make an edit of the unit file ineffective.
     const inForce = hostFacts.units[kind]?.args.slice(1) ?? [];
     if (args.length !== inForce.length || !args.every((arg, index) => arg.startsWith(inForce[index] ?? " "))) {
         throw refused(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: result, needsRestart, kept } = unitAfter(args, before, wanted);
     if (result === args) return { change: undefined, back: [], needsRestart: false, args, kept };
-    // systemd would put a variable's value there, and k0s is not asked about what it reads then.
+    // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
     if (init === "systemd" && result.some((arg) => arg.includes("$") && !args.includes(arg))) {
         throw refused(operation, "a flag with `$` cannot be written into a unit");
     }
@@ -179,7 +181,7 @@ async function unitChange(
     return { change: { path, content: changed }, back: [{ path, content }], needsRestart, args: result, kept };
 }
 
-/** `k0s install` writes long names, each in one word with its value; of other spellings a flag would be taken for another one. */
+/** True if all flags have the form `--name=value`, as `k0s install` writes them. Other forms could be misparsed. */
 function isAsInstalled([command, ...flags]: readonly string[], kind: HostOperation["kind"]): boolean {
     return command === kind && flags.every((flag) => flag.startsWith("--"));
 }
@@ -226,8 +228,8 @@ function configPathIn(args: readonly string[]): string {
 }
 
 /**
- * k0s itself reads the new flags and the new configuration before anything in force is changed: `k0s install` gets as far as
- * the service that is there already. `binary`: the k0s that will run them, if not the service's.
+ * Validates the new flags and configuration before any change, by running `k0s install`. With valid input, it fails
+ * only because the service already exists. `binary`: the k0s that will run them, if not the service's.
  */
 export async function tryReinstall(
     operation: HostOperation,

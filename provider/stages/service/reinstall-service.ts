@@ -20,7 +20,7 @@ export function ownMember({ clusterFacts, peerAddress }: HostOperation): Member 
     return memberAt(clusterFacts.members, peerAddress);
 }
 
-/** k0s.yaml with the changed settings; k0s reads it when it starts. */
+/** Writes the changed k0s.yaml, which takes effect at the next start of k0s. */
 export const writeConfigAgain = stage(
     "writing configuration",
     COMMAND_SECONDS,

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  K0S, ROLE (controller or worker), FLAGS (one a line, no secrets)
+# in:  K0S, ROLE (controller or worker), FLAGS (one per line, no secrets)
 # out: k0s's error for the first flag that it cannot parse; nothing if there is none
 #
 # The command line ends with a flag that k0s does not have, so parsing always fails and nothing is installed. It is given twice,

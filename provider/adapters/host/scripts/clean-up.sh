@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  DATA_DIR, KUBELET_ROOT_DIR ("" = below the data directory), K0S ("" = leave the program alone),
+# in:  DATA_DIR, KUBELET_ROOT_DIR ("" = below the data directory), K0S ("" = keep the binary),
 #      DATA_ENTRIES, KUBELET_ENTRIES, DISPOSABLE, LOGS, KEYS, PRESERVE_DIR (see lib-preserve.sh)
 # out: report lines, and one line with the reason for each path that could not be removed
 #

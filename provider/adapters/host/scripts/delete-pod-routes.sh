@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  CIDRS (one a line)
+# in:  CIDRS (one per line)
 # out: nothing
 #
 # kube-router marks its routes with protocol 17, so the bridge's own route to the same CIDR stays.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FILES (one path a line)
+# in:  FILES (one path per line)
 # out: one line per path, in order: `absent`, or `<kind> <mode> <user> <group> <sha256> <size> <mtime>`. Follows symlinks. The
 #      kind is file, directory or other. An owner without a name is numeric, and the checksum is `-` except for files.
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  PROGRAM (a path)
-# out: paths of the systemd unit files of this host that run it, and of their drop-ins, one a line
+# out: paths of the systemd unit files of this host that run it, and of their drop-ins, one per line
 
 has_systemd || exit 0
 for directory in /etc/systemd/system /usr/local/lib/systemd/system /usr/lib/systemd/system /lib/systemd/system; do

@@ -1,6 +1,6 @@
 #!/bin/sh
-# in:  K0S, ROLE (controller or worker), FLAGS (one a line, no secrets)
-# out: nothing of use. Fails, as k0s does, if the service is there already.
+# in:  K0S, ROLE (controller or worker), FLAGS (one per line, no secrets)
+# out: ignored. Fails if the service already exists.
 
 # For OpenRC, k0s 1.36.3 quotes flags without escaping them: `command_args="'worker' '--a=b' "`.
 spelled() {

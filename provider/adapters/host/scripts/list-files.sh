@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DIRECTORY
-# out: paths of the files in it and in its directories, one a line; links are followed. Nothing where there is no such directory.
+# out: the paths of all files below it, one per line. Follows symlinks. Empty if the directory does not exist.
 
 [ -d "$DIRECTORY" ] || exit 0
 find -L "$DIRECTORY" -maxdepth 2 -type f | sort

@@ -1,6 +1,6 @@
 #!/bin/sh
-# in:  K0S, FILES (one path a line)
-# out: the modification time of each file (seconds since 1970), one a line. Then the rows of `ctr images list`.
+# in:  K0S, FILES (one path per line)
+# out: the modification time of each file (seconds since 1970), one per line. Then the rows of `ctr images list`.
 
 while IFS= read -r file; do
     [ -z "$file" ] || stat -L -c %Y "$file"

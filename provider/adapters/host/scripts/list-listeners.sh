@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  TABLES (the directory of the kernel's socket tables)
-# out: `<port in hexadecimal> <inode>` for each listening TCP socket, one a line
+# out: `<port in hexadecimal> <inode>` for each listening TCP socket, one per line
 
 set -- "$TABLES/tcp"
 [ ! -e "$TABLES/tcp6" ] || set -- "$@" "$TABLES/tcp6"

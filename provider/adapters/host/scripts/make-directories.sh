@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  DIRECTORIES (lines `<mode> <path>`, outer ones first)
+# in:  DIRECTORIES (lines `<mode> <path>`, parents first)
 # out: nothing. Creates missing directories, owned by root, and leaves existing ones unchanged.
 
 while IFS=' ' read -r mode directory; do

@@ -1,6 +1,6 @@
 #!/bin/sh
-# in:  OWNERS (lines `<mode> <user>:<group> <path>`; names, or numbers where the owner has none)
-# out: nothing. The mode is set again: a change of owner may clear bits of it. A symbolic link is refused.
+# in:  OWNERS (lines `<mode> <user>:<group> <path>`; names, or numeric IDs)
+# out: nothing. The mode is set again, because chown may clear mode bits. A symbolic link is refused.
 
 while IFS=' ' read -r mode owner file; do
     [ -n "$file" ] || continue

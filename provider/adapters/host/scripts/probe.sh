@@ -1,26 +1,27 @@
 #!/bin/sh
-# in:  DATA_DIR, K0S (where the program is or will be), KUBELET_ROOT_DIR ("" = below the data directory), MARKER
-# out: lines `key<TAB>value`; adapters/host/probe.ts knows them all. What ends in -b64 is base64. An absent file gives no
-#      line; an unreadable one gives an empty value. The last line is `end`.
+# in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER
+# out: `key<TAB>value` lines, parsed by adapters/host/probe.ts. Keys that end in -b64 have base64 values. A missing file
+#      produces no line, and an unreadable file an empty value. The last line is `end`.
 #
-# Files and the status socket first: a start of the k0s program costs 100 ms of CPU. Every other program costs 2, and there were a
-# hundred of them: what the shell can do itself, it does. Nothing secret is sent: no token, no private key, no node configuration.
+# Collects all facts about a host in one run. Prefers files, the status socket and shell builtins, because starting k0s
+# costs 100 ms of CPU and any other process 2 ms. Never prints a token or a private key. Prints k0s.yaml, which may
+# contain secrets, only if etcd's database is not in its default directory.
 
-say() {
+emit() {
     printf '%s\t%s\n' "$1" "$2"
 }
 
-# say_encoded KEY: standard input in base64
-say_encoded() {
+# emit_encoded KEY: prints standard input as a base64 value.
+emit_encoded() {
     printf '%s\t' "$1"
     to_base64 2>/dev/null || true
     echo
 }
 
-# say_file KEY FILE
-say_file() {
+# emit_file KEY FILE
+emit_file() {
     [ -e "$2" ] || return 0
-    if [ -r "$2" ]; then say_encoded "$1" <"$2"; else say "$1" ''; fi
+    if [ -r "$2" ]; then emit_encoded "$1" <"$2"; else emit "$1" ''; fi
 }
 
 true_path() {
@@ -59,7 +60,7 @@ cgroup_version() {
     fi
 }
 
-# Of the file system the directory is on, or will be.
+# Free space on the file system that holds the directory, or its nearest existing parent.
 disk_free_kib() {
     directory=$1
     while [ -n "$directory" ] && [ ! -d "$directory" ]; do directory=${directory%/*}; done
@@ -94,36 +95,37 @@ init_system() {
 }
 
 machine() {
-    say machine-id "$(machine_id)"
-    say boot-id "$(first_line /proc/sys/kernel/random/boot_id)"
-    say host-name "$(first_line /proc/sys/kernel/hostname)"
-    addresses | while IFS= read -r address; do say address "$address"; done
+    emit machine-id "$(machine_id)"
+    emit boot-id "$(first_line /proc/sys/kernel/random/boot_id)"
+    emit host-name "$(first_line /proc/sys/kernel/hostname)"
+    addresses | while IFS= read -r address; do emit address "$address"; done
     if [ -e /etc/os-release ]; then
-        say_file os-release-b64 /etc/os-release
+        emit_file os-release-b64 /etc/os-release
     else
-        say_file os-release-b64 /usr/lib/os-release
+        emit_file os-release-b64 /usr/lib/os-release
     fi
     if [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ]; then
-        say cloud-init running
+        emit cloud-init running
     elif [ -r /run/cloud-init/result.json ] && tr -d ' \n' </run/cloud-init/result.json | grep -q '"errors":\["'; then
-        say cloud-init failed
+        emit cloud-init failed
     fi
-    say arch "$(uname -m)"
-    say cpus "$(cpus)"
-    say memory-kib "$(memory_kib)"
-    say cgroup "$(cgroup_version)"
-    say disk-free-kib "$(disk_free_kib "$DATA_DIR")"
-    say clock "$(date +%s)"
+    emit arch "$(uname -m)"
+    emit cpus "$(cpus)"
+    emit memory-kib "$(memory_kib)"
+    emit cgroup "$(cgroup_version)"
+    emit disk-free-kib "$(disk_free_kib "$DATA_DIR")"
+    emit clock "$(date +%s)"
     selinux_mode=$(selinux)
-    say selinux "$selinux_mode"
+    emit selinux "$selinux_mode"
     for tool in semanage restorecon; do
-        [ "$selinux_mode" = disabled ] || have "$tool" || say selinux-tool-missing "$tool"
+        [ "$selinux_mode" = disabled ] || have "$tool" || emit selinux-tool-missing "$tool"
     done
-    say init "$(init_system)"
+    emit init "$(init_system)"
 }
 
-# sed: of the last line of the definition of a service, one line for each thing to know, `<what> <value>`. A token may be an argument,
-# a password part of one: of the command, long random-looking words and such values are cut.
+# A sed script that parses a service's last command line into `<field> <value>` lines: token, socket, config, program
+# and command. Arguments may contain secrets, so tokens, passwords and long base64 strings in the command become
+# `(cut)`.
 PARTS_OF_COMMAND="
 \$!d
 h
@@ -144,7 +146,7 @@ s@(^|[^a-z0-9])[a-z0-9]{6}\\.[a-z0-9]{16}([^a-z0-9]|\$)@\\1(cut)\\2@g
 s@(--[a-z-]*(token|password|secret)[= ])[^\" ]+@\\1(cut)@g
 s/^/command /p"
 
-# definition FILE…: the commands of a service
+# definition FILE…: prints the command lines in a systemd unit or an OpenRC script.
 definition() {
     if has_systemd || [ "${1%.service}" != "$1" ]; then
         sed -n '/^ExecStart= *$/!s/^ExecStart=//p' "$@" 2>/dev/null
@@ -153,9 +155,9 @@ definition() {
     fi
 }
 
-# say_unit ROLE STATES FILE…: a service and its command; what the command names is where the rest of the probe looks
-say_unit() {
-    say "unit-$1" "$2"
+# emit_unit ROLE STATES FILE…: prints a service's state and command. Later checks use the paths found in that command.
+emit_unit() {
+    emit "unit-$1" "$2"
     unit=$1 command=''
     shift 2
     while read -r what value; do
@@ -169,10 +171,10 @@ say_unit() {
     done <<END
 $(definition "$@" | sed -n -E "$PARTS_OF_COMMAND")
 END
-    printf '%s' "$command" | say_encoded "unit-$unit-command-b64"
+    printf '%s' "$command" | emit_encoded "unit-$unit-command-b64"
 }
 
-# Both services with one question. An empty line ends what is said of one.
+# Queries both services with one systemctl call. An empty line ends each service's properties.
 systemd_units() {
     set -- controller worker
     load='' state='' active='' sub='' restarts='' fragment='' drop_ins=''
@@ -206,7 +208,7 @@ systemd_unit() {
     case $load/$active in not-found/inactive | not-found/failed) return 0 ;; esac
     case $state in enabled*) enabled=yes ;; *) enabled=no ;; esac
     # shellcheck disable=SC2086 # a list of paths
-    say_unit "$1" "$enabled ${active:-unknown} ${sub:-unknown} ${restarts:-0}" \
+    emit_unit "$1" "$enabled ${active:-unknown} ${sub:-unknown} ${restarts:-0}" \
         "${fragment:-/etc/systemd/system/k0s$1.service}" $drop_ins
 }
 
@@ -224,7 +226,7 @@ init_script() {
     32) states='failed crashed' ;;
     *) states='inactive dead' ;;
     esac
-    say_unit "$1" "$enabled $states 0" "$file"
+    emit_unit "$1" "$enabled $states 0" "$file"
 }
 
 # A unit file on a machine whose systemd does not run (a container, a rescue system).
@@ -235,7 +237,7 @@ idle_unit() {
     for link in /etc/systemd/system/*.wants/"k0s$1.service"; do
         [ ! -L "$link" ] || enabled=yes
     done
-    say_unit "$1" "$enabled inactive dead 0" "$file"
+    emit_unit "$1" "$enabled inactive dead 0" "$file"
 }
 
 units() {
@@ -248,11 +250,12 @@ units() {
     done
 }
 
-# Of the answer only single fields are sent: it also has the daemon's arguments and the node's configuration. Those of the node itself
-# stand at its end, where names of fields in the configuration do not matter any more.
-say_status() {
+# Prints only selected fields, because the status also contains k0s's arguments and configuration, which may be secret.
+# The node's directories and invocation ID follow the configuration, which may reuse their names, so the last match
+# wins.
+emit_status() {
     awk '
-        function say(key, name, from, rest, value) {
+        function emit(key, name, from, rest, value) {
             rest = text
             while (match(rest, "\"" name "\": *[\"a-z][^,}]*")) {
                 value = substr(rest, RSTART, RLENGTH)
@@ -266,13 +269,13 @@ say_status() {
         }
         { text = text " " $0 }
         END {
-            say("role", "Role", "first")
-            say("workloads", "Workloads", "first")
-            say("single-node", "SingleNode", "first")
-            say("version", "Version", "first")
-            say("data-dir", "DataDir", "last")
-            say("kubelet-root-dir", "KubeletRootDir", "last")
-            say("invocation-id", "InvocationID", "last")
+            emit("role", "Role", "first")
+            emit("workloads", "Workloads", "first")
+            emit("single-node", "SingleNode", "first")
+            emit("version", "Version", "first")
+            emit("data-dir", "DataDir", "last")
+            emit("kubelet-root-dir", "KubeletRootDir", "last")
+            emit("invocation-id", "InvocationID", "last")
         }'
 }
 
@@ -290,12 +293,12 @@ status() {
         reason='neither curl nor k0s is there to ask'
     fi
     case $answer in
-    # to its end: half of it would name half a directory
+    # Require the closing brace: a truncated response could contain a truncated directory path.
     *'"Role"'*'}')
-        printf '%s\n' "$answer" | say_status
+        printf '%s\n' "$answer" | emit_status
         answered=yes
         ;;
-    *) say status-silent "$(printf '%s' "${reason:-the answer is not a status}" | tr '\t\n' '  ' | cut -c 1-300)" ;;
+    *) emit status-silent "$(printf '%s' "${reason:-the answer is not a status}" | tr '\t\n' '  ' | cut -c 1-300)" ;;
     esac
 }
 
@@ -306,15 +309,15 @@ find_program() {
     program=
 }
 
-# The daemon has told its version if it is the same program.
+# Skips `k0s version` if the service runs this binary and its status has already reported the version.
 binary() {
     [ -n "$program" ] || return 0
-    say binary-path "$program"
+    emit binary-path "$program"
     if [ "$answered" = yes ] && [ "$program" = "$service_program" ]; then return 0; fi
-    say binary-version "$(limited 20 "$program" version 2>/dev/null | head -n 1 | tr -d '\t')"
+    emit binary-version "$(limited 20 "$program" version 2>/dev/null | head -n 1 | tr -d '\t')"
 }
 
-# read_kubeconfig FILE: sets server and authority, each as it stands there first
+# read_kubeconfig FILE: sets server and authority to their first values in the file.
 read_kubeconfig() {
     server='' authority=''
     while read -r key value; do
@@ -327,49 +330,50 @@ $(sed -n -E "/^[- ]*(server|certificate-authority-data):/{ s/[\"']//g; s/^[- ]*(
 END
 }
 
-# With node-local load balancing the kubelet runs with a kubeconfig of its own, and kubelet.conf goes on naming a controller.
+# With node-local load balancing, the kubelet uses this kubeconfig, while kubelet.conf still points to a controller.
 NODE_LOCAL=/run/k0s/nllb/kubeconfig.yaml
 kubelet() {
-    say_file ca-pki-b64 "$data/pki/ca.crt"
-    say_file ca-etcd-b64 "$data/pki/etcd/ca.crt"
-    say_file server-cert-b64 "$data/pki/server.crt"
+    emit_file ca-pki-b64 "$data/pki/ca.crt"
+    emit_file ca-etcd-b64 "$data/pki/etcd/ca.crt"
+    emit_file server-cert-b64 "$data/pki/server.crt"
     server='' authority=''
     if [ -e "$data/kubelet.conf" ]; then
         read_kubeconfig "$data/kubelet.conf"
-        say kubelet-conf yes
+        emit kubelet-conf yes
     else
-        say kubelet-conf no
+        emit kubelet-conf no
     fi
     if [ -n "$authority" ]; then
-        say ca-kubelet-b64 "$authority"
+        emit ca-kubelet-b64 "$authority"
     else
-        say_file ca-kubelet-b64 /run/k0s/kubelet/ca.crt
+        emit_file ca-kubelet-b64 /run/k0s/kubelet/ca.crt
     fi
     [ -e "$data/kubelet.conf" ] || return 0
     [ ! -e "$NODE_LOCAL" ] || read_kubeconfig "$NODE_LOCAL"
-    say api-server "$server"
+    emit api-server "$server"
 }
 
 data() {
-    if [ -d "$data" ]; then say data-dir yes; else say data-dir no; fi
-    if [ -d "$data/pki" ]; then say pki yes; else say pki no; fi
-    if [ -d "$data/etcd/member" ]; then say etcd-member yes; else say etcd-member no; fi
+    if [ -d "$data" ]; then emit data-dir yes; else emit data-dir no; fi
+    if [ -d "$data/pki" ]; then emit pki yes; else emit pki no; fi
+    if [ -d "$data/etcd/member" ]; then emit etcd-member yes; else emit etcd-member no; fi
     if [ -e "$data/etcd/member/snap/db" ]; then
-        say etcd-database yes
+        emit etcd-database yes
     else
-        # It may say that etcd keeps its data elsewhere.
-        say etcd-database no
-        say_file k0s-config-b64 "$config_file"
+        # k0s.yaml may specify a custom etcd data directory.
+        emit etcd-database no
+        emit_file k0s-config-b64 "$config_file"
     fi
-    # Whose database it is stands in the first 56 bytes; what follows is data.
+    # The first 56 bytes of the write-ahead log hold the member and cluster IDs. The rest is cluster data and is not
+    # sent.
     log=
     for file in "$data"/etcd/member/wal/*.wal; do [ ! -r "$file" ] || log=$file; done
-    [ -z "$log" ] || head -c 56 "$log" 2>/dev/null | say_encoded etcd-log-b64
+    [ -z "$log" ] || head -c 56 "$log" 2>/dev/null | emit_encoded etcd-log-b64
     # shellcheck disable=SC2012 # one name a line is what is wanted
-    [ ! -d "$data" ] || ls -A "$data" 2>/dev/null | say_encoded data-entries-b64
+    [ ! -d "$data" ] || ls -A "$data" 2>/dev/null | emit_encoded data-entries-b64
     [ -n "$KUBELET_ROOT_DIR" ] && [ -d "$KUBELET_ROOT_DIR" ] || return 0
     # shellcheck disable=SC2012 # one name a line is what is wanted
-    ls -A "$KUBELET_ROOT_DIR" 2>/dev/null | say_encoded kubelet-entries-b64
+    ls -A "$KUBELET_ROOT_DIR" 2>/dev/null | emit_encoded kubelet-entries-b64
 }
 
 mounts() {
@@ -379,7 +383,7 @@ mounts() {
         isIn(ENVIRON["DATA"]) || isIn(ENVIRON["KUBELET"]) { print "mount\t" $5 }' /proc/self/mountinfo
 }
 
-# Of a token file only whether anything but blank lines and comments is in it.
+# Reports only whether the token file contains anything besides blank lines and comments, never the token.
 token() {
     state=absent
     for file in "$token_file" /etc/k0s/k0stoken; do
@@ -390,22 +394,23 @@ token() {
         fi
         state=blank
     done
-    say token-file "$state"
+    emit token-file "$state"
 }
 
-# Of the variables that we gave the service only their hash: they may be secret. Not where the service does not read them.
+# Prints the hash of the managed environment file, whose values may be secret. Prints nothing if the service does not
+# load it.
 environment() {
     [ -r "$1" ] || return 0
     for file in /etc/systemd/system/k0s*.service.d/pulumi-mke.conf /etc/conf.d/k0scontroller /etc/conf.d/k0sworker; do
         if grep -q -s -F "$1" "$file"; then
-            say environment "$(sha256_of "$1")"
+            emit environment "$(sha256_of "$1")"
             return 0
         fi
     done
 }
 
-# What the program's files hold by now that the marker has as `"<path>": "<sha256> <size> <time>"`. They may be several GB: only one
-# of the same size that was written since is read.
+# Prints the current checksum of each file that the marker lists as `"<path>": "<sha256> <size> <time>"`. Files may be
+# several GB, so one is rehashed only if its size is unchanged and its modification time differs.
 program_files() {
     [ -r "$1" ] || return 0
     sed -n 's/^ *"\(\/[^"]*\)": "\([0-9a-f]\{64\} [0-9]* [0-9]*\)",\{0,1\}$/\2 \1/p' "$1" |
@@ -419,7 +424,7 @@ program_files() {
             elif [ "$found" != "$size $written" ]; then
                 sum=$(sha256_of "$file")
             fi
-            say file "$sum $access $file"
+            emit file "$sum $access $file"
         done
 }
 
@@ -430,14 +435,14 @@ pod_network() {
         case $file in *multus*) ;; *) break ;; esac
     done
     [ "$file" = /etc/cni/net.d/10-kuberouter.conflist ] || [ ! -e "$file" ] || return 0
-    say_file router-config-b64 "$file"
+    emit_file router-config-b64 "$file"
     have ip || return 0
     { ip -o addr show dev kube-bridge scope global 2>/dev/null || true; } | while read -r _ _ _ address _; do
-        say router-gateway "$address"
+        emit router-gateway "$address"
     done
     for family in -4 -6; do ip "$family" route show proto 17 2>/dev/null || true; done | while read -r cidr route; do
         # BusyBox may ignore the filter.
-        case $route in *"dev kube-bridge"*) ;; *) say router-route "$cidr" ;; esac
+        case $route in *"dev kube-bridge"*) ;; *) emit router-route "$cidr" ;; esac
     done
 }
 
@@ -445,7 +450,7 @@ k0sctl_lock() {
     for file in /run/lock/k0sctl /tmp/k0sctl.lock; do
         [ -f "$file" ] || continue
         changed=$(stat -c %Y "$file" 2>/dev/null) || continue
-        say k0sctl-lock "$(($(date +%s) - changed)) $(first_line "$file")"
+        emit k0sctl-lock "$(($(date +%s) - changed)) $(first_line "$file")"
     done
 }
 
@@ -456,20 +461,20 @@ status_socket=/run/k0s/status.sock
 service_program=
 answered=no
 
-say format 1
+emit format 1
 machine
 units
 find_program
 status
 binary
-if run_lock_held; then say run-lock held; else say run-lock free; fi
+if run_lock_held; then emit run-lock held; else emit run-lock free; fi
 kubelet
 data
 mounts
 token
-say_file marker-b64 "$MARKER"
+emit_file marker-b64 "$MARKER"
 environment "${MARKER%/*}/k0s.env"
 program_files "$MARKER"
 pod_network
 k0sctl_lock
-say end ''
+emit end ''

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FILES (a path a line), LIMIT (bytes of each)
+# in:  FILES (one path per line), LIMIT (bytes of each)
 # out: a line for each of them: `absent`, `failed <why>`, or `file <size> <content in base64>`
 
 printf '%s\n' "$FILES" | while IFS= read -r file; do

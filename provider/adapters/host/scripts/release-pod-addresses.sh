@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  ALLOCATIONS (host-local's directory), BRIDGE, GATEWAYS (addresses to remove from the bridge, one a line)
+# in:  ALLOCATIONS (host-local's directory), BRIDGE, GATEWAYS (addresses to remove from the bridge, one per line)
 # out: nothing
 #
 # Kills the sandbox of each pod that has an address in ALLOCATIONS. The kubelet then stops the pod's containers gracefully and starts

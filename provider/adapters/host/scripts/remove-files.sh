@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FILES (one path a line), EMPTY_DIRECTORY (removed afterwards if it is empty; may be "")
+# in:  FILES (one path per line), EMPTY_DIRECTORY (removed afterwards if it is empty; may be "")
 # out: nothing
 
 while IFS= read -r file; do

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  FILES (one path a line), DIRECTORIES (one a line, inner ones first)
+# in:  FILES (one path per line), DIRECTORIES (one per line, children first)
 # out: a line for each file that could not be removed. Also removes interrupted uploads next to the files. Removes only empty
 #      directories, and never through a symlink.
 

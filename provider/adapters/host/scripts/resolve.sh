@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  NAMES (one a line)
+# in:  NAMES (one per line)
 # out: lines `<name> <address>`; none for a name that this host cannot resolve
 
 have getent || fail 'getent is not installed on the host'

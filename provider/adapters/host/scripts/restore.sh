@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  K0S, DATA_DIR, ARCHIVE (an uploaded archive, alone in a directory that is removed afterwards)
-# out: nothing of use
+# out: ignored
 #
 # `k0s restore` writes etcd's data before the keys, and refuses to run twice. It therefore runs on a temporary directory, and etcd's
 # data is renamed into place last: a host that has it is completely restored.

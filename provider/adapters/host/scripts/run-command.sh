@@ -1,6 +1,6 @@
 #!/bin/sh
-# in:  COMMAND (the program's own), LOCK_FILE
-# out: first line its exit code, then the end of what it said, without lines that look like secrets; or `busy`
+# in:  COMMAND (supplied by the user), LOCK_FILE
+# out: its exit code on the first line, then the end of its output, without lines that look like secrets; or `busy`
 #
 # The command runs through `eval`, so that no process list shows it, and in a subshell, so that it may call `exit`. It must not be
 # wrapped in `||`, which would disable its own `set -e`.

@@ -1,6 +1,6 @@
 #!/bin/sh
-# in:  CHANGES (lines for `semanage import`, carried out together; may be ""), PATHS (one a line, labelled anew)
-# out: what went wrong with labels, if anything. Paths that are not there are passed over.
+# in:  CHANGES (lines for `semanage import`, applied in one batch; may be ""), PATHS (one per line, to relabel)
+# out: any labelling errors. Missing paths are skipped.
 
 if [ -n "$CHANGES" ] && ! said=$(printf '%s\n' "$CHANGES" | semanage import 2>&1); then
     case $said in

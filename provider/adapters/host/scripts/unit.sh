@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  ACTION (up down forget), UNIT (e.g. `etcd-maintenance.service`)
-# out: nothing of use. `up` enables and starts it, `down` stops and disables it; `down` and `forget` are fine when there is none.
+# out: ignored. `up` enables and starts it, `down` stops and disables it; `down` and `forget` succeed if it does not exist.
 
 has_systemd || fail 'systemd does not run on this host'
 case $ACTION in

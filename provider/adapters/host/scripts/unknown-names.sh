@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  USER_NAMES, GROUP_NAMES (one name a line)
+# in:  USER_NAMES, GROUP_NAMES (one name per line)
 # out: lines `user <name>` and `group <name>`: those this host does not have
 
 has_group() {

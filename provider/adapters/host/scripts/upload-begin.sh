@@ -1,7 +1,7 @@
 #!/bin/sh
 # in:  FILE
-# out: path of a new empty file (0600) in the same directory; another command fills it. What an upload that was cut
-#      off left there is removed. If the directory has a subdirectory `.pulumi-mke-partial`, the file is created in that.
+# out: path of a new empty file (0600) in the same directory; another command fills it. Leftovers of interrupted
+#      uploads are removed. If the directory has a subdirectory `.pulumi-mke-partial`, the file is created in that.
 
 [ ! -d "$FILE" ] || fail "$FILE is a directory"
 directory=$(dirname "$FILE")

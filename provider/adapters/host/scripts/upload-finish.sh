@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  TEMPORARY (as upload-begin named it), FILE, SIZE, SHA256 (hex), MODE (octal), OWNER (`<user>:<group>`),
-#      NEW (`yes`: nothing may have the name of FILE)
+#      NEW (`yes`: FILE must not exist)
 # out: `<size> <mtime>`. TEMPORARY is renamed to FILE if its size and checksum match, and removed otherwise.
 
 trap 'rm -f "$TEMPORARY"' EXIT

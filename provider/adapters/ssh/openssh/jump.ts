@@ -13,7 +13,9 @@ type Destination = Pick<HostConfig, "hostName" | "port">;
 
 interface JumpHost extends Destination {
     readonly proxyJump: string | undefined;
-    /** Its `ssh` would carry the other connections to this jump host and end them when it exits. */
+    /**
+     * The hop's `ssh` would become the ControlMaster, so its exit would close other connections through this jump host.
+     */
     readonly becomesMaster: boolean;
 }
 
