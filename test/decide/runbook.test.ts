@@ -22,7 +22,7 @@ function commandsIn(part: string): string[] {
 
 describe("the runbook", () => {
     for (const topic of TOPICS) {
-        it(`tells for ${topic} how to look, how to repair, and when it is safe to go on`, () => {
+        it(`explains for ${topic} how to diagnose, how to repair, and when to continue`, () => {
             assert.ok(headings.includes(topic));
             const parts =
                 /\*\*Check\.\*\*(?<look>[^]*)\*\*Repair\.\*\*(?<repair>[^]*)\*\*Safe to continue when\*\*(?<safe>[^]*)/;
@@ -33,7 +33,7 @@ describe("the runbook", () => {
             assert.match(safe, /^ [^]{20,}\.\n/);
         });
 
-        it(`shows for ${topic} commands that a shell can read, each block saying where they run`, () => {
+        it(`gives valid shell commands for ${topic}, and the place to run each block`, () => {
             for (const { groups } of section(topic).matchAll(/```sh\n(?<commands>[^]*?)```/g)) {
                 const commands = groups?.["commands"] ?? "";
                 assert.match(commands, /^# \w/);

@@ -12,8 +12,8 @@ const environment = { HTTP_PROXY: "http://user:word@proxy" };
 const worker = (hooks: Partial<HookInputs>, options: SceneOptions = {}): Scene =>
     scene({ name: "w1", inputs: { hooks: { ...NONE, ...hooks }, environment }, ...options });
 
-describe("commands of the program", () => {
-    it("run one after the other, and what they say is told without secrets", async () => {
+describe("hook commands", () => {
+    it("run in order, and their output is logged without secrets", async () => {
         const { operation, calls, lines } = worker(
             { beforeAdd: ["curl a", "b"], afterAdd: ["c"] },
             { target: { runCommand: async () => ({ exitCode: 0, output: `by ${environment.HTTP_PROXY}\n\n` }) } },
@@ -31,7 +31,7 @@ describe("commands of the program", () => {
         );
     });
 
-    it("are no matter where there are none", async () => {
+    it("are skipped if none is configured", async () => {
         const { operation, calls, lines } = worker({});
         for (const run of [runBeforeAdd, runAfterAdd, runBeforeRemove, runAfterRemove]) await run(operation);
         assert.deepEqual([calls, lines, skippedHooks(operation.inputs)], [[], [], []]);
@@ -45,7 +45,7 @@ describe("commands of the program", () => {
         ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
     ] as const;
     for (const [hook, run, begunBefore, advice] of failures) {
-        it(`end the operation where one of ${hook} fails${begunBefore ? ", again" : ""}, named by its place`, async () => {
+        it(`abort the operation if one of ${hook} fails${begunBefore ? ", again" : ""}, and are identified by position`, async () => {
             const answers = [0, 7].map((exitCode) => ({ exitCode, output: `no word for ${environment.HTTP_PROXY}` }));
             const { operation, calls } = worker(
                 { [hook]: ["true", "login --key k3y", "never"] },
@@ -63,7 +63,7 @@ describe("commands of the program", () => {
         });
     }
 
-    it("end it as well where they take too long, with the input that says how long", async () => {
+    it("abort the operation on a timeout, and name the input that sets it", async () => {
         const late = new TimeoutError({ stage: "talking over SSH", what: "the command did not end in time" });
         const { operation } = worker({ afterAdd: ["a"] }, { target: { runCommand: () => Promise.reject(late) } });
         await assert.rejects(runAfterAdd(operation), {
@@ -71,7 +71,7 @@ describe("commands of the program", () => {
         });
     });
 
-    it("are said to be left out where nothing is done on the host", () => {
+    it("are reported as skipped if the host is not changed", () => {
         const { inputs } = worker({ beforeAdd: ["a"], afterRemove: ["b"] }).operation;
         assert.deepEqual(skippedHooks(inputs), ["hooks skipped, because the host is left untouched: afterRemove"]);
     });

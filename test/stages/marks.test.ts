@@ -23,7 +23,7 @@ const soon = (): Deadline => Deadline.after(5000);
 const OWNER = "organization/mke/test/n";
 
 describe("the record of an operation", () => {
-    it("says who does what to whom, and which members there were", () => {
+    it("contains the owner, action, target and previous members", () => {
         const { operation } = scene();
         const add = {
             id: "operation-1",
@@ -37,7 +37,7 @@ describe("the record of an operation", () => {
         assert.deepEqual(recordOf(operation, "remove", memberId("c3")), { ...add, kind: "remove", removing: "f03" });
     });
 
-    it("of a reinstall holds what k0s was given on the host alone: the lock is in the API", async () => {
+    it("stores a reinstall's settings only on the host, not in the Lease", async () => {
         const records: unknown[] = [];
         const { operation } = scene({
             lock: { record: async (record) => void records.push(record) },
@@ -50,7 +50,7 @@ describe("the record of an operation", () => {
         assert.deepEqual(records, [inLock, { ...inLock, settings }]);
     });
 
-    it("is in the lock, and an operation whose lock is lost does not get that far", async () => {
+    it("is written to the lock, unless the lock was lost", async () => {
         const lost = new LockError({ stage: "holding the lock", what: "lost" });
         const world = scene({ lock: { record: () => Promise.reject(lost) } });
         await assert.rejects(recordJoin(world.operation), lost);
@@ -58,8 +58,8 @@ describe("the record of an operation", () => {
     });
 });
 
-describe("our mark on a host", () => {
-    it("leaves a host unchanged where another machine, or another mark, was met", async () => {
+describe("writing a host's marker", () => {
+    it("leaves the host unchanged if its machine or marker differs from the plan", async () => {
         for (const [thrown, changed] of [
             [new OtherMachineError({ stage: "marking", what: "another machine" }), false],
             [new ConnectionError({ stage: "marking", what: "cut off" }), true],
@@ -71,10 +71,10 @@ describe("our mark on a host", () => {
     });
 });
 
-describe("what we put on a host", () => {
+describe("the list of managed items on a host", () => {
     const none = { files: [], directories: [], selinux: [], units: [] };
 
-    it("is noted beside the operation that is under way, and kept when that is over", async () => {
+    it("is recorded with the running operation, and kept after it completes", async () => {
         const markers: HostMarker[] = [];
         const { operation } = scene({ target: { writeMarker: async (marker) => void markers.push(marker) } });
         await markHost(operation, recordOf(operation, "add"), soon());
@@ -93,7 +93,7 @@ describe("what we put on a host", () => {
         );
     });
 
-    it("is known from an earlier operation, whose record stays as it is, but not from a copied disk", async () => {
+    it("is inherited from an earlier operation without changing its record, but not from a cloned disk", async () => {
         const identity = {
             owner: OWNER,
             token: TOKEN,
@@ -120,7 +120,7 @@ describe("what we put on a host", () => {
     });
 });
 
-describe("the mark on a host", () => {
+describe("a host's marker", () => {
     const marked = async (options: SceneOptions = {}): Promise<{ world: Scene; markers: HostMarker[] }> => {
         const markers: HostMarker[] = [];
         const world = scene({ ...options, target: { writeMarker: async (marker) => void markers.push(marker) } });
@@ -129,7 +129,7 @@ describe("the mark on a host", () => {
         return { world, markers };
     };
 
-    it("says whose node this is, of which cluster, on which machine, and what is under way", async () => {
+    it("records the owner, cluster, machine and running operation", async () => {
         const { world, markers } = await marked();
         const settled = {
             version: 1,
@@ -143,7 +143,7 @@ describe("the mark on a host", () => {
         assert.deepEqual(markers, [{ ...settled, operation: recordOf(world.operation, "add") }, settled]);
     });
 
-    it("counts as a change of the host even when writing it fails: it may have arrived", async () => {
+    it("counts as a change even if its write fails, because the write may have been applied", async () => {
         const world = scene({ target: { writeMarker: () => Promise.reject(new Error("connection lost")) } });
         assert.equal(world.operation.progress.hostChanged, false);
         await assert.rejects(markHost(world.operation, undefined, soon()), /connection lost/);
@@ -151,7 +151,7 @@ describe("the mark on a host", () => {
     });
 });
 
-describe("the mark on a Node", () => {
+describe("marking a Node", () => {
     const owner = { "pulumi-mke/owner": OWNER, "pulumi-mke/token": TOKEN, "pulumi-mke/pool": null };
     const changes = ({ calls }: Scene): string[] => only(calls, "kube annotate", "kube label");
     const annotated = (node: string, annotations: object): string =>
@@ -164,24 +164,24 @@ describe("the mark on a Node", () => {
         return changes(world);
     };
 
-    it("says whose it is, and of a worker also on which API server its kubelet says that it depends", async () => {
+    it("records the owner and, for a worker, its kubelet's API server", async () => {
         const server = "https://10.0.0.1:6443";
         const worker = annotated("w1", { ...owner, "pulumi-mke/api-server": server });
         assert.deepEqual(await markedBeside("w1", server), [worker]);
         assert.deepEqual(await markedBeside("c3", server), [annotated("c3", owner)]);
     });
 
-    it("does not forget the API server where none was read", async () => {
+    it("keeps the recorded API server if none was read", async () => {
         assert.deepEqual(await markedBeside("w1", undefined), [annotated("w1", owner)]);
     });
 
-    it("says in which pool it counts", async () => {
+    it("records the pool", async () => {
         const world = scene({ name: "w1", inputs: { pool: { name: "web", maxUnavailable: 1 } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(changes(world), [annotated("w1", { ...owner, "pulumi-mke/pool": "web" })]);
     });
 
-    it("comes with the labels of the program", async () => {
+    it("applies the program's labels", async () => {
         const world = scene({ inputs: { labels: { "node-role.kubernetes.io/infra": "" } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(changes(world).slice(0, 2), [
@@ -190,7 +190,7 @@ describe("the mark on a Node", () => {
         ]);
     });
 
-    it("is on no plain controller, which has no Node: nothing is annotated or labelled", async () => {
+    it("is skipped for a controller without a Node", async () => {
         const world = scene({ inputs: { role: "controller", labels: { zone: "a" } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(world.calls, ["c3 writeMarker controller settled"]);
@@ -206,7 +206,7 @@ describe("the mark on a Node", () => {
         assert.deepEqual(await endOf(scene(), (operation) => reconcileLabels(operation, {})), nothingToDo("no labels"));
     });
 
-    it("drops labels that only the Node remembers as the program's", async () => {
+    it("drops managed labels that only the Node's annotation records", async () => {
         const facts = cluster();
         const nodes = facts.nodes.map((node) =>
             node.name === "c3" ? { ...node, annotations: { "pulumi-mke/labels": "disk,zone" } } : node,
@@ -218,7 +218,7 @@ describe("the mark on a Node", () => {
 });
 
 describe("pre-flight", () => {
-    it("refuses a host with everything it lacks", async () => {
+    it("refuses a host and lists all its problems", async () => {
         const world = scene({ hostFacts: blankHost("c3", { cpus: 0, memoryMiB: 10 }) });
         await assert.rejects(
             preflight(world.operation),
@@ -229,7 +229,7 @@ describe("pre-flight", () => {
         await preflight(scene().operation);
     });
 
-    it("compares the clocks as they are now: the look that was decided on may be minutes old", async () => {
+    it("rereads the clocks, because the plan's facts may be minutes old", async () => {
         const old = blankHost("c3", { clock: 1 });
         const now = blankHost("c3");
         await preflight(scene({ hostFacts: old, target: { probe: async () => now } }).operation);

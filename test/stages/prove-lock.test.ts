@@ -7,7 +7,7 @@ import { scene } from "../world/support/fake-operation";
 describe("proving the lock before going on", () => {
     const away = new ApiError({ stage: "asking", what: "503", code: 503, retryable: true });
 
-    it("waits for an API that is away for a moment", async () => {
+    it("waits out a brief API outage", async () => {
         let asked = 0;
         const prove = async (): Promise<void> => {
             asked += 1;
@@ -17,7 +17,7 @@ describe("proving the lock before going on", () => {
         assert.equal(asked, 2);
     });
 
-    it("ends at once with a lock that is lost", async () => {
+    it("fails immediately if the lock is lost", async () => {
         const world = scene();
         world.loseLock();
         await assert.rejects(proveLock(world.operation), LockError);

@@ -13,7 +13,7 @@ describe("a stage", () => {
 
     beforeEach(() => void (lines = []));
 
-    it("tells when it starts, and how it ended and after how long", async () => {
+    it("logs its start, outcome and duration", async () => {
         const join = stage("joining etcd", 1, async () => {
             assert.deepEqual(lines, ["joining etcd …"]);
             return "voter";
@@ -22,12 +22,12 @@ describe("a stage", () => {
         assert.match(lines[1] ?? "", /^joining etcd … voter after \d+\.\d s$/);
     });
 
-    it("is done where it has nothing to tell", async () => {
+    it("logs `done` if it returns no outcome", async () => {
         await stage("stopping k0s", 1, async () => undefined)(operation);
         assert.match(lines[1] ?? "", /^stopping k0s … done after /);
     });
 
-    it("answers a value besides what it tells, of what it is called with", async () => {
+    it("receives arguments, and returns a value besides its logged outcome", async () => {
         const add = stage("joining etcd", 1, async (_: On, one: number, other: number) =>
             answer(one + other, nothingToDo("added")),
         );
@@ -36,7 +36,7 @@ describe("a stage", () => {
         assert.match(lines[1] ?? "", /^joining etcd … skipped: added after /);
     });
 
-    it("tells of its failure without the reason, which is the error's to tell", async () => {
+    it("logs a failure without repeating the error's reason", async () => {
         const broken = new Error("no such host");
         const drain = stage("draining", 1, () => Promise.reject(broken));
         await assert.rejects(drain(operation), broken);
@@ -44,7 +44,7 @@ describe("a stage", () => {
         assert.match(lines[1] ?? "", /^draining … failed after \d+\.\d s$/);
     });
 
-    it("has a deadline of its own, in seconds, which an input may say", async () => {
+    it("has its own deadline in seconds, which an input can set", async () => {
         let remaining = 0;
         const body = async (_: On, deadline: Deadline): Promise<void> => void ({ remaining } = deadline);
         await stage("draining", 300, body)(operation);
@@ -53,7 +53,7 @@ describe("a stage", () => {
         assert.ok(remaining <= inputs.timeouts.leave * 1000 && remaining > (inputs.timeouts.leave - 10) * 1000);
     });
 
-    it("is left out, without a line, where it is not asked for", async () => {
+    it("is skipped silently if its condition is false", async () => {
         const even = onlyWhere(
             (_: On, number: number) => number % 2 === 0,
             stage("counting", 1, async (_: On, number: number) => String(number)),

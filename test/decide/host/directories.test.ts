@@ -29,7 +29,7 @@ function host(
 }
 
 describe("the directories that k0s runs with", () => {
-    it("are what it says itself, else what its service says, else not known", () => {
+    it("are read from its status, then from its service, and are otherwise unknown", () => {
         const flags = ["--data-dir=/data/k0s"];
         const said = { dataDir: "/other/k0s", kubeletRootDir: "/other/kubelet" };
         assert.deepEqual(runningDirectories(host(flags, said)), said);
@@ -75,13 +75,13 @@ describe("the directories that k0s runs with", () => {
         });
     }
 
-    it("have no kubelet's among them on a controller that runs none", () => {
+    it("exclude the kubelet root on a controller without a kubelet", () => {
         const facts = host([], { dataDir: "/var/lib/k0s", kubeletRootDir: "/data/kubelet" });
         assert.equal(refuseOtherDirectories({ role: "controller", host: facts }), undefined);
         assert.notEqual(refuseOtherDirectories({ role: "controller+worker", host: facts }), undefined);
     });
 
-    it("are kept for state only where they differ", () => {
+    it("are stored in the state only if they differ from the inputs", () => {
         assert.equal(
             directoriesToStore(completeInputs("worker", {}), host([], { dataDir: "/var/lib/k0s" })),
             undefined,
@@ -92,7 +92,7 @@ describe("the directories that k0s runs with", () => {
         });
     });
 
-    it("that are not the program's refuse an adoption and a removal, also the last controller's", () => {
+    it("block adoption and removal if they differ from the inputs, even for the last controller", () => {
         const facts = host(["--kubelet-root-dir=/data/kubelet"], undefined);
         const nodes = { cluster: cluster({ nodes: [...cluster().nodes, node("w1")] }) };
         assert.equal(refused(planAdd(worker({ ...nodes, host: facts }))).topic, "directories");
@@ -109,7 +109,7 @@ describe("the directories that k0s runs with", () => {
     });
 });
 
-describe("files of others in the directories that a reset empties", () => {
+describe("unmanaged files in the directories that a reset empties", () => {
     const nodes = { cluster: cluster({ nodes: [...cluster().nodes, node("w1")] }) };
     const { data } = workerHost("w1");
 
@@ -126,7 +126,7 @@ describe("files of others in the directories that a reset empties", () => {
         assert.equal(end.kind, "end-cluster");
     });
 
-    it("are nobody's business where the machine is not touched", () => {
+    it("are ignored if the host is not reset", () => {
         const facts = workerHost("w1", { marker: undefined, data: { ...data, foreign: ["customers.db"] } });
         const plan = planRemove(worker({ ...nodes, host: facts, state: { token: "another" } }));
         assert.equal(plan.kind === "remove" && plan.touchesHost, false);

@@ -19,8 +19,8 @@ const noted = (args = UNIT, change: Partial<HostMarker> = {}): HostMarker =>
     marker("w1", "worker", { flags: givenFlags(args, PROGRAM), ...change });
 const without = (...names: string[]): string[] => UNIT.filter((arg) => !names.some((name) => arg.startsWith(name)));
 
-describe("flags that somebody took out of a service", () => {
-    it("are told from what the service was given, whatever k0s made of its spelling", () => {
+describe("flags that were manually removed from a service", () => {
+    it("are detected from the recorded flags, even if k0s has rewritten them", () => {
         const spelled = [...without("--profile"), "--profile=X", "--profile=rewritten"];
         assert.deepEqual(lostFlags(noted(spelled), spelled, PROGRAM), []);
         assert.deepEqual(lostFlags(noted(), UNIT, PROGRAM), []);
@@ -50,7 +50,7 @@ describe("flags that somebody took out of a service", () => {
         });
     }
 
-    it("are none on an adopted node, in a change that did not end, and where the program names them no longer", () => {
+    it("are ignored on an adopted node, during an interrupted change, and once the program drops them", () => {
         const args = without("--debug");
         assert.deepEqual(lostFlags(marker("w1", "worker"), args, PROGRAM), []);
         assert.deepEqual(lostFlags(undefined, args, PROGRAM), []);
@@ -59,7 +59,7 @@ describe("flags that somebody took out of a service", () => {
         assert.deepEqual(lostFlags(noted(), undefined, PROGRAM), []);
     });
 
-    it("are given back as if newly named, and where the program changes the same flag, its old value still goes", () => {
+    it("are restored, and a flag that the program also changes still loses its old value", () => {
         const given = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
         const old = given(["--debug", "--kubelet-extra-args=--v=2 --max-pods=9"]);
         const lost = ["--debug", "--kubelet-extra-args"];
@@ -71,7 +71,7 @@ describe("flags that somebody took out of a service", () => {
         assert.deepEqual(args, ["worker", "--kubelet-extra-args=--theirs=1 --v=2", "--debug=true"]);
     });
 
-    it("are still known where giving them back was killed, but not where the program took its own change back", () => {
+    it("are still detected after a killed repair, but not after the program reverts its own change", () => {
         const reinstall = record("reinstall");
         const left = noted(UNIT, { operation: reinstall });
         assert.deepEqual(missingFlags(left, without("--debug"), PROGRAM), ["--debug"]);
@@ -84,7 +84,7 @@ describe("flags that somebody took out of a service", () => {
         );
     });
 
-    it("are no others than the environment that somebody took away, which is drift as well", () => {
+    it("include a managed environment that was removed or changed", () => {
         const environment = { HTTP_PROXY: "http://proxy" };
         const drift = (given: Partial<HostMarker>, found: string | undefined, wanted: object = environment) => {
             const host = {
@@ -102,7 +102,7 @@ describe("flags that somebody took out of a service", () => {
         assert.deepEqual(drift({}, undefined), [], "an adopted node was never given it");
     });
 
-    it("are drift in words that hold no value", () => {
+    it("are reported as drift without their values", () => {
         const host = { ...w1, marker: noted(), units: { ...w1.units, worker: unit(without("--profile")) } };
         const { drift, action } = repairFor({ ...situation("w1", host, {}), installFlags: PROGRAM });
         assert.deepEqual([drift, action], [["flag --profile of the k0s service differs from the program"], "adopt"]);

@@ -5,7 +5,7 @@ import { defined } from "../../../provider/basics/defined";
 import type { Role } from "../../../provider/model/inputs";
 
 describe("names and addresses", () => {
-    it("recognises the address it had before among those that k0s added", () => {
+    it("recognises the node's previous address among those that k0s added", () => {
         const own = ["10.0.0.3", "172.17.0.1", "10.244.0.1"];
         const host = { address: "c3.example", addresses: own };
         const inputs = { role: "controller+worker" } as const;
@@ -13,7 +13,7 @@ describe("names and addresses", () => {
         assert.deepEqual(peerAddressOf(host, inputs, ["10.0.0.9", "10.0.0.3"]), { ok: true, address: "10.0.0.3" });
     });
 
-    it("takes both families from the kubelet's flags as well, the first as the primary one", () => {
+    it("reads both IP families from the kubelet's flags, with the first as primary", () => {
         const installFlags = ["--kubelet-extra-args=--v=2 --node-ip=10.0.0.3,2001:db8::3"];
         const host = { address: "c3.example", addresses: ["172.17.0.1", "10.0.0.3", "2001:db8::3"] };
         assert.deepEqual(peerAddressOf(host, { role: "controller", installFlags }), { ok: true, address: "10.0.0.3" });

@@ -7,7 +7,7 @@ const notes = (addresses: readonly string[], chosen: string, peers: readonly str
     peerNetworkNotes({ addresses, chosen, peers, helper: its });
 
 describe("the network of a joining controller's etcd", () => {
-    it("is told where all members are on another one that the machine is on too", () => {
+    it("is reported if all members use another of the machine's networks", () => {
         const [note, ...more] = notes(["10.0.0.12", "10.0.1.12"], "10.0.0.12", ["10.0.1.11", "10.0.1.13"]);
         assert.match(
             note ?? "",
@@ -17,13 +17,13 @@ describe("the network of a joining controller's etcd", () => {
         assert.equal(notes(["fd00:a::12", "fd00:b::12"], "fd00:a::12", ["fd00:b:0:0:1::11"]).length, 1);
     });
 
-    it("is not told of where it is the members', or the machine is on none of theirs", () => {
+    it("is not reported if the members use it, or if the machine shares no network with them", () => {
         assert.deepEqual(notes(["10.0.0.12", "10.0.1.12"], "10.0.1.12", ["10.0.1.11"]), []);
         assert.deepEqual(notes(["10.0.0.12", "172.17.0.1"], "10.0.0.12", ["10.0.7.11"]), []);
         assert.deepEqual(notes(["fd00:a::12"], "fd00:a::12", ["fd00:a::11"]), []);
     });
 
-    it("is told where the helper's API server is on another one than its etcd", () => {
+    it("is reported if the helper's API server and etcd use different networks", () => {
         const [note] = notes(["10.0.0.12"], "10.0.0.12", ["10.0.1.11"], { api: "10.0.0.11", peer: "10.0.1.11" });
         assert.match(note ?? "", /share the address 10\.0\.0\.12, .*\(10\.0\.0\.11 and 10\.0\.1\.11\)/);
     });

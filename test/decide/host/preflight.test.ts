@@ -15,11 +15,11 @@ const problems = (host: Partial<HostFacts>, wanted: Partial<Preflight> = {}, rol
     preflightProblems(blankHost("w1", host), { ...WANTED, ...wanted }, role);
 
 describe("a host that is to become a node", () => {
-    it("is fine with just what is wanted", () => {
+    it("passes if it exactly meets the requirements", () => {
         assert.deepEqual(problems({ cpus: 2, memoryMiB: 1000, diskFreeMiB: 5000 }), []);
     });
 
-    it("is told everything it lacks at once", () => {
+    it("has all its problems reported at once", () => {
         assert.deepEqual(problems({ cpus: 1, memoryMiB: 999, diskFreeMiB: 4999, cgroupVersion: 1 }), [
             "CPUs: 1 found, 2 required",
             "memory: 999 MiB found, 1000 MiB required",
@@ -59,7 +59,7 @@ describe("a host that is to become a node", () => {
         assert.deepEqual(found(9999, undefined, { maxClockSkew: false }), []);
     });
 
-    it("is not checked for what the program turns off", () => {
+    it("skips the checks that the program disables", () => {
         const off = {
             os: false,
             minCpus: false,

@@ -18,7 +18,7 @@ const handedOn = (installFlags: readonly string[] = [], helperArgs: readonly str
     sharedFlags({ helperArgs, installFlags, role: "controller" });
 
 describe("flags that all controllers share", () => {
-    it("go from the helper to a joining controller, and no others", () => {
+    it("are the only flags that a joining controller inherits from the helper", () => {
         assert.deepEqual(handedOn(), [
             "--enable-dynamic-config",
             "--disable-components=metrics-server,helm",
@@ -28,7 +28,7 @@ describe("flags that all controllers share", () => {
         assert.deepEqual(sharedFlags({ helperArgs: HELPER, installFlags: [], role: "worker" }), []);
     });
 
-    it("are the program's where it names them", () => {
+    it("are overridden by the program's flags", () => {
         const own = handedOn(["--disable-components=helm", "--enable-dynamic-config=false"]);
         assert.deepEqual(own, ["--feature-gates=IPv6SingleStack=true", "--enable-metrics-scraper"]);
     });
@@ -38,7 +38,7 @@ describe("flags that all controllers share", () => {
         assert.deepEqual(handedOn([], args), ["--disable-components=helm", "--disable-components=metrics-server"]);
     });
 
-    it("differ by what they mean, and not where the program wants them to", () => {
+    it("are compared by meaning, except those that the program sets", () => {
         const differ = (own: readonly string[], installFlags: readonly string[] = []): string[] =>
             differingFlags(own, { helperArgs: HELPER, installFlags });
         const alike = [

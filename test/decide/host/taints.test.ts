@@ -95,7 +95,7 @@ describe("the taints of a Node", () => {
         });
     }
 
-    it("are drift where one of ours is gone or has another value, and no others", () => {
+    it("drift only if a managed taint is missing or has another value", () => {
         const annotations = { [TAINTS_ANNOTATION]: "a:NoSchedule,b:NoSchedule" };
         const w1 = node("w1", { annotations, taints: ["a=9:NoSchedule", THEIRS].map(parseTaint) });
         assert.deepEqual(taintDrift(w1, ["a=1:NoSchedule", "b:NoSchedule", "never-set:NoSchedule"]), [

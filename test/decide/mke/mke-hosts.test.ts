@@ -53,7 +53,7 @@ describe("the host's entry in MkeConfig", () => {
         assert.equal((both as { privateAddress?: string }).privateAddress, "10.1.0.3");
     });
 
-    it("names a key file: the program's, else that of an entry of its role, else any, else none as the others do", () => {
+    it("takes the key path from the program, then an entry of the same role, then any entry, or omits it", () => {
         const keyOf = (hosts: readonly unknown[], given: NodeInputs): unknown =>
             (appended(hosts, given) as { ssh: { keyPath?: string } }).ssh.keyPath;
         const worker = inputs({}, "worker");
@@ -77,7 +77,7 @@ describe("the host's entry in MkeConfig", () => {
         assert.ok(!JSON.stringify(appended(OTHERS, given)).includes("pass-"));
     });
 
-    it("starts the list where there is none, with a key file given", () => {
+    it("creates a missing list if a key path is specified", () => {
         const given = inputs({ mke: { keyPath: "/mine" } });
         assert.deepEqual(addHost(undefined, given), {
             kind: "patch",
@@ -125,7 +125,7 @@ describe("the host's entry in MkeConfig", () => {
     }
 });
 
-describe("taking a host out of MkeConfig", () => {
+describe("removing a host from MkeConfig", () => {
     it("removes its entries by address and role, the last one first, and nothing else", () => {
         const hosts = [entry("10.0.0.3"), ...OTHERS, "odd", entry("10.0.0.3", "worker"), entry("10.0.0.3")];
         assert.deepEqual(removeHost(hosts, inputs()), {
@@ -154,7 +154,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
     };
     const path = "/spec/hosts/1/installFlags";
 
-    it("are what an add would have written, in every entry of its address and role and in nothing else of it", () => {
+    it("replace only the flags, in every entry with the host's address and role", () => {
         const hosts = [entry("10.0.0.1"), withFlags(before), entry("10.0.0.3", "worker"), withFlags(before)];
         assert.deepEqual(change(hosts), [
             { op: "add", path, value: after },
@@ -166,7 +166,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
         assert.deepEqual(change([entry("10.0.0.1"), withFlags(before)], []), [{ op: "remove", path }]);
     });
 
-    it("are known in another spelling, and after a change that did not end", () => {
+    it("are recognised in another spelling, and after an interrupted change", () => {
         assert.deepEqual(change([entry("10.0.0.1"), withFlags(["--debug=true"])], after, [["--debug"]]), [
             { op: "add", path, value: after },
         ]);
@@ -175,7 +175,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
         ]);
     });
 
-    it("leave those of others there, as they stay in the service", () => {
+    it("keep externally added flags, as the service does", () => {
         const theirs = ["--theirs=1", "--profile=a", "--kubelet-extra-args=--theirs=1"];
         const value = ["--theirs=1", "--profile=b", "--kubelet-extra-args=--theirs=1", "--debug=true"];
         assert.deepEqual(change([entry("10.0.0.1"), withFlags(theirs)]), [{ op: "add", path, value }]);
@@ -195,7 +195,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
         });
     }
 
-    it("are nobody's business where a plain controller has no entry", () => {
+    it("are skipped for a plain controller, which has no entry", () => {
         const decided = changeFlags([before])([withFlags(before)], inputs({ role: "controller", installFlags: after }));
         assert.equal(decided.kind, "nothing");
     });

@@ -29,7 +29,7 @@ describe("the MkeRelease of a version", () => {
     });
 });
 
-describe("what of MKE has not come to rest", () => {
+describe("MKE's unfinished rollouts", () => {
     const open: readonly [string, Parameters<typeof unsettled>, RegExp | undefined][] = [
         ["nothing", [mkeConfig(), [workload("a")]], undefined],
         ["nothing without an MkeConfig and workloads", [undefined, []], undefined],

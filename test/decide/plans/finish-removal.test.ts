@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { exemptFromHealth, finishedLeave } from "../../../provider/decide/plans/finish-removal";
 import { address, cluster, member, memberId, OWNER, record } from "../build";
 
-describe("the member that an earlier run of a removal took out", () => {
+describe("the member that an interrupted removal has already removed", () => {
     const owner = OWNER;
     const host = address("c3");
     const removing = memberId("c3").toString(16);
@@ -11,13 +11,13 @@ describe("the member that an earlier run of a removal took out", () => {
     const finished = (found = left, removal: Partial<Parameters<typeof finishedLeave>[2]> = {}) =>
         finishedLeave(found, { owner, host }, { member: undefined, ...removal });
 
-    it("is the one that a record of ours names, in the lock or in the plan", () => {
+    it("is identified by this resource's record in the lock or the plan", () => {
         assert.equal(finished(), memberId("c3"));
         assert.equal(finished(record("rebuild", { removing })), memberId("c3"));
         assert.equal(finishedLeave(undefined, { owner, host }, { member: undefined, resumes: left }), memberId("c3"));
     });
 
-    it("is none where it is a member still, or where the record is of another machine, owner or kind", () => {
+    it("is undefined if it is still a member, or if the record has another machine, owner or kind", () => {
         assert.equal(finished(left, { member: member("c3") }), undefined);
         assert.equal(finished({ ...left, target: address("c2") }), undefined);
         assert.equal(finished({ ...left, owner: "organization/other/dev/c3" }), undefined);
@@ -27,10 +27,10 @@ describe("the member that an earlier run of a removal took out", () => {
     });
 });
 
-describe("what need not be sound for a removal to begin", () => {
+describe("exemptions from the health check before a removal", () => {
     const broken = member("c2", { health: "unhealthy" });
 
-    it("is the node that goes, and none of the others while it is healthy", () => {
+    it("cover only the departing node if it is healthy", () => {
         const facts = cluster({ members: [member("c1"), broken, member("c3")] });
         assert.deepEqual(exemptFromHealth(facts, "c3", member("c3")), {
             nodeNames: ["c3"],
@@ -38,7 +38,7 @@ describe("what need not be sound for a removal to begin", () => {
         });
     });
 
-    it("is what else is broken, too, where the one that goes is: that mends the cluster", () => {
+    it("cover other broken nodes if the departing node is broken too", () => {
         const own = member("c3", { health: "unhealthy" });
         const facts = cluster({ members: [member("c1"), broken, own] });
         assert.deepEqual(exemptFromHealth(facts, "c3", own), {

@@ -20,12 +20,12 @@ function marked(change: Partial<HostMarker>): HostFacts {
     return { ...STOPPED, marker: marker("c3", "controller", change) };
 }
 
-describe("a controller that nobody else can speak for", () => {
-    it("is started where its machine, its mark and its database are those of the state", () => {
+describe("a controller without another reachable controller", () => {
+    it("is started if its machine ID, marker and database match the state", () => {
         assert.deepEqual(planLoneStart(STOPPED, KNOWN), { kind: "start" });
     });
 
-    it("is started where its removal was to end the cluster: that may have gone on since", () => {
+    it("is started after an interrupted destroy, because the cluster may have continued", () => {
         const operation = record("remove", { endsCluster: true });
         assert.deepEqual(planLoneStart(marked({ operation }), KNOWN), { kind: "start" });
     });
@@ -63,13 +63,13 @@ describe("a controller that nobody else can speak for", () => {
         });
     }
 
-    it("is not started with a database that names no member, nor where the state knows none", () => {
+    it("is not started if its database or the state has no member ID", () => {
         const { etcdIds: _, ...unnamed } = STOPPED.data;
         assert.equal(planLoneStart({ ...STOPPED, data: unnamed }, KNOWN).kind, "refuse");
         assert.equal(planLoneStart(STOPPED, { ...KNOWN, memberId: undefined }).kind, "refuse");
     });
 
-    it("never counts as one to give up while it runs with its database elsewhere", () => {
+    it("is never abandoned while it runs with a custom etcd directory", () => {
         const topicOf = (host: HostFacts): unknown => (planLoneStart(host, KNOWN) as Partial<Refusal>).topic;
         assert.deepEqual(
             [STOPPED, RUNNING].map((host) => topicOf(withData(ELSEWHERE, host))),
@@ -77,18 +77,18 @@ describe("a controller that nobody else can speak for", () => {
         );
     });
 
-    it("never counts as one to give up while it runs: others may be its majority", () => {
+    it("is never abandoned while it runs, because it may have peers", () => {
         const plan = planLoneStart(RUNNING, KNOWN);
         assert.equal(plan.kind === "refuse" && plan.topic, "quorum");
     });
 });
 
-describe("the end of a cluster", () => {
+describe("destroying a cluster", () => {
     const alone = cluster({ members: [member("c3")], nodes: [node("c3"), node("w1")] });
     const end = (change: object, onLastController: "fail" | "reset" = "reset") =>
         planEndOfCluster(leaving({ host: controllerHost("c3"), cluster: alone, ...change }), { onLastController });
 
-    it("needs that the program asks for it, and names the other Nodes that have to go before", () => {
+    it("requires the opt-in, and lists the Nodes that must be removed first", () => {
         assert.deepEqual(end({}), { kind: "end-cluster", otherNodes: ["w1"] });
         const refusal = end({}, "fail");
         assert.match(refusal.kind === "refuse" ? refusal.what : "", /it is the last controller/);
@@ -98,7 +98,7 @@ describe("the end of a cluster", () => {
         );
     });
 
-    it("is refused while etcd has another member, on a machine that is not ours, and where it does not answer", () => {
+    it("is refused if etcd has another member, or if the host is not owned or is unreachable", () => {
         const two = cluster({ members: [member("c3"), member("c2")] });
         const refusals = [
             end({ cluster: two }),

@@ -26,14 +26,14 @@ describe("planning an add", () => {
         assert.deepEqual(added(worker()).steps, { kind: "join", cleanStaleObject: false });
     });
 
-    it("adopts a node that is what it should be", () => {
+    it("adopts a healthy node", () => {
         const unmarkedHost = { ...controllerHost("c3"), marker: undefined };
         const plan = added(controller({ host: unmarkedHost, cluster: cluster() }));
         assert.equal(plan.steps.kind, "adopt");
         assert.equal(plan.ownership.decision, "adopt");
     });
 
-    it("refuses to join the host of a new resource that has to be a node already, and no other", () => {
+    it("refuses a join only for a new resource that requires adoption", () => {
         const required = { inputs: { ...inputs, adopt: "required" }, isNew: true } as const;
         for (const situation of [controller(required), worker(required)]) {
             const { what, advice } = refused(planAdd(situation));
@@ -61,7 +61,7 @@ describe("planning an add", () => {
         assert.equal(added(worker({ host, cluster: copied })).steps.kind, "restart");
     });
 
-    it("deletes the stale object of a member that left by our own request first", () => {
+    it("first deletes the stale EtcdMember of a member that pulumi-mke removed", () => {
         const stale = etcdMember("c3", { leave: true, joined: "False", annotations: { [LEAVE_ANNOTATION]: "f03" } });
         const facts = { ...twoControllers, etcdMembers: [...twoControllers.etcdMembers, stale] };
         const plan = added(controller({ cluster: facts }));
@@ -101,7 +101,7 @@ describe("planning an add", () => {
         assert.equal(refusal.topic, "foreign-cluster");
     });
 
-    it("does not add a host whose own etcd hangs, because nobody knows which cluster it serves", () => {
+    it("refuses a host whose etcd hangs, because its cluster is unknown", () => {
         const members = [member("c1"), member("c2"), member("c3", { health: "unhealthy" })];
         const facts = { host: controllerHost("c3"), targetEtcd: { hangs: "x" } };
         const refusal = refused(planAdd(controller({ ...facts, cluster: cluster({ members }) })));
@@ -146,7 +146,7 @@ describe("planning an add", () => {
         assert.equal(facts({ etcdMembers: [etcdMember("c3", { peerAddress: "10.9.9.9" })] }).topic, "name-taken");
     });
 
-    it("refuses a host whose directories hold what is somebody else's, because a removal would empty them", () => {
+    it("refuses a host with unmanaged files in the directories that a removal would empty", () => {
         const { data } = blankHost("c3");
         for (const [change, found] of [
             [{ foreign: ["mine"] }, "/var/lib/k0s holds mine"],
@@ -167,7 +167,7 @@ describe("planning an add", () => {
         assert.equal(added(worker({ cluster: { ...twoControllers, nodes: gone } })).steps.kind, "join");
     });
 
-    it("refuses a machine that is called what no Node can be called", () => {
+    it("refuses a host name that is not a valid Node name", () => {
         for (const hostName of ["my_host", "", "w1/../../leases/x", "w1."]) {
             const host = blankHost("w1", { hostName });
             const { what, advice } = refused(planAdd(worker({ host, nodeName: hostName })));
@@ -183,7 +183,7 @@ describe("planning an add", () => {
         }
     });
 
-    it("refuses the copy of a machine that is in the cluster, whatever its name, until that one is gone", () => {
+    it("refuses a clone of a cluster node under any name, until the original is gone", () => {
         const host = blankHost("w1", { machineId: node("w7").machineId });
         const facts = (change: Partial<NodeObject>, helper = {}): ClusterFacts => ({
             ...twoControllers,
@@ -205,7 +205,7 @@ describe("planning an add", () => {
         assert.equal(added(worker({ host: none, cluster: facts({ machineId: "" }) })).steps.kind, "join");
     });
 
-    it("refuses the name of a machine that this one was copied from, id and all, which would be taken for it", () => {
+    it("refuses a clone with the name and machine ID of its original", () => {
         for (const ready of [true, false]) {
             const nodes = [node("w1", { addresses: ["10.9.9.9"], ready })];
             const refusal = refused(planAdd(worker({ cluster: { ...twoControllers, nodes } })));
@@ -223,7 +223,7 @@ describe("planning an add", () => {
         }
     });
 
-    it("adds no controller to a cluster that is not whole or has enough", () => {
+    it("refuses a controller if the cluster is degraded or has reached maxControllers", () => {
         const [c1] = twoControllers.members;
         assert.ok(c1);
         const sick = { ...twoControllers, members: [c1, member("c2", { health: "unhealthy" })] };
@@ -234,7 +234,7 @@ describe("planning an add", () => {
         assert.equal(added(worker({ cluster: sick })).steps.kind, "join");
     });
 
-    it("sends a ghost that never started to its section of the runbook, with address and ID", () => {
+    it("reports an unstarted ghost member with its address, ID and runbook section", () => {
         const ghost = member("c9", { id: 0xbb8bn, name: "", health: "unhealthy" });
         const facts = { ...twoControllers, members: [...twoControllers.members, ghost] };
         const refusal = refused(planAdd(controller({ cluster: facts })));

@@ -59,7 +59,7 @@ describe("planning a removal", () => {
         assert.equal(refused(planRemove(leaving({ cluster: cluster({ members }) }))).topic, "quorum");
     });
 
-    it("refuses to strand workers, unless it is told to or they do not depend on it", () => {
+    it("refuses to strand dependent workers unless the program allows it", () => {
         const nodes = [...cluster().nodes, node("w1")];
         const facts = { cluster: cluster({ nodes }) };
         const refusal = refused(planRemove(leaving(facts)));
@@ -77,26 +77,26 @@ describe("planning a removal", () => {
         assert.equal(refusal.topic, "second-cluster");
     });
 
-    it("takes a controller whose etcd hangs out by ID, and asks nothing of it", () => {
+    it("removes a controller by member ID if its etcd hangs", () => {
         const hung = [member("c1"), member("c2"), member("c3", { health: "unhealthy" })];
         const plan = removed(leaving({ cluster: cluster({ members: hung }), targetEtcd: { hangs: "x" } }));
         assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
         assert.equal(removed(leaving({ targetEtcd: { hangs: "x" } })).howToLeave, "member-remove");
     });
 
-    describe("whose etcd runs and cannot be asked what it serves", () => {
+    describe("a controller whose etcd runs but cannot be queried", () => {
         const targetEtcd = { hangs: "its SSH server forbids port forwarding" };
         const holding = (clusterId: bigint, id = memberId("c3")): HostFacts =>
             controllerHost("c3", { data: { ...controllerHost("c3").data, etcdIds: { memberId: id, clusterId } } });
         const dead = cluster({ members: [member("c1"), member("c2"), member("c3", { health: "unhealthy" })] });
 
-        it("is reset where its member is proven healthy, or its database is this cluster's by its own words", () => {
+        it("is reset if its member is proven healthy or its database has this cluster's ID", () => {
             assert.equal(removed(leaving({ targetEtcd })).steps.machine, "reset");
             const plan = removed(leaving({ targetEtcd, cluster: dead, host: holding(0xabcn) }));
             assert.deepEqual([plan.steps.machine, plan.doubt], ["reset", undefined]);
         });
 
-        it("is taken out of etcd and not reset where nobody proves that its member is of this cluster", () => {
+        it("is removed from etcd but not reset if its cluster is unproven", () => {
             for (const host of [controllerHost("c3"), holding(1n), holding(0xabcn, 7n)]) {
                 const plan = removed(leaving({ targetEtcd, cluster: dead, host }));
                 assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
@@ -107,13 +107,13 @@ describe("planning a removal", () => {
             }
         });
 
-        it("is looked at again before that is believed, also where it runs no kubelet and has no Node", () => {
+        it("is rechecked first, even if it has no kubelet or Node", () => {
             const nodes = dead.nodes.filter(({ name }) => name !== "c3");
             const plan = removed(leaving({ targetEtcd, cluster: { ...dead, nodes } }));
             assert.deepEqual([plan.doubt?.topic, plan.lookAgain], ["second-cluster", true]);
         });
 
-        it("is left as it is where it has no member, until its k0s is stopped", () => {
+        it("is left unchanged until k0s is stopped if it has no member", () => {
             const expelled = { ...twoControllers, nodes: cluster().nodes };
             const refusal = refused(planRemove(leaving({ targetEtcd, cluster: expelled })));
             assert.equal(refusal.topic, "second-cluster");
@@ -121,7 +121,7 @@ describe("planning a removal", () => {
             assert.match(refusal.advice ?? "", /stop k0scontroller/);
         });
 
-        it("is left as it is also where a removal of ours has taken its member out before", () => {
+        it("is left unchanged even if an earlier removal has removed its member", () => {
             const operation = record("remove", { removing: "f03" });
             const expelled = { ...twoControllers, nodes: cluster().nodes };
             const host = controllerHost("c3", { marker: marker("c3", "controller", { operation }) });
@@ -142,17 +142,17 @@ describe("planning a removal", () => {
         assert.equal(plan.member, undefined);
     });
 
-    describe("a worker that somebody reset by hand", () => {
+    describe("a worker that was reset manually", () => {
         const withNode = (change: Partial<NodeObject> = {}): ClusterFacts =>
             cluster({ nodes: [...cluster().nodes, node("w1", change)] });
 
-        it("leaves its Node, which is deleted however Ready it still is, and nothing is done on the host", () => {
+        it("has its Node deleted even if still Ready, without changes to the host", () => {
             const plan = removed(worker({ cluster: withNode() }));
             assert.deepEqual([plan.steps.machine, plan.steps.drain, plan.node?.name], ["none", false, "w1"]);
             assert.equal(plan.lookAgain, false);
         });
 
-        it("may be a copy's original elsewhere: the Node stays while a kubelet renews its Lease, after another look", () => {
+        it("keeps its Node and is rechecked while a kubelet renews the Lease, because the host may be a clone", () => {
             const elsewhere = withNode({ addresses: ["10.9.9.9"] });
             const plan = removed(worker({ cluster: elsewhere }));
             assert.deepEqual([plan.steps.machine, plan.node, plan.lookAgain], ["none", undefined, true]);
@@ -161,7 +161,7 @@ describe("planning a removal", () => {
         });
     });
 
-    it("writes nothing to a machine that is not ours, and says so", () => {
+    it("skips and reports a machine that this resource does not own", () => {
         const host = { ...controllerHost("c3"), marker: undefined };
         const plan = removed(leaving({ host, state: { token: TOKEN, memberId: "f03" } }));
         assert.equal(plan.touchesHost, false);
@@ -170,14 +170,14 @@ describe("planning a removal", () => {
         assert.match(plan.notes.join(), /10\.0\.0\.3 is neither stopped nor reset/);
     });
 
-    it("leaves a node alone that its replacement of this process has claimed", () => {
+    it("skips a node that its replacement has claimed in this process", () => {
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "newer" }) });
         const situation = leaving({ host });
         assert.equal(planRemove({ ...situation, tokensOfThisProcess: ["newer"] }).kind, "leave-alone");
         assert.equal(refused(planRemove(situation)).topic, "other-owner");
     });
 
-    it("refuses a node that is marked as somebody else's on its Node", () => {
+    it("refuses a node whose Node is annotated with another owner", () => {
         const annotations = { [OWNER_ANNOTATION]: "organization/other/dev/x", [TOKEN_ANNOTATION]: "x" };
         const facts = cluster({ nodes: [node("c1"), node("c2"), node("c3", { annotations })] });
         assert.equal(refused(planRemove(leaving({ cluster: facts }))).topic, "other-owner");
@@ -193,7 +193,7 @@ describe("finishing an interrupted removal", () => {
     const operation = record("remove", { removing: "f03" });
     const marked = { marker: marker("c3", "controller", { operation }) };
 
-    it("does by ID a leave of ours that never ended", () => {
+    it("finishes an interrupted leave by member ID", () => {
         const asked = (annotations: Record<string, string>): ClusterFacts =>
             cluster({
                 etcdMembers: [etcdMember("c1"), etcdMember("c2"), etcdMember("c3", { leave: true, annotations })],
@@ -208,7 +208,7 @@ describe("finishing an interrupted removal", () => {
         assert.equal(again.steps.leave, "wait-left");
     });
 
-    it("does not wait for ever for the object of a member that we took out", () => {
+    it("does not wait forever for the EtcdMember of a member that pulumi-mke removed", () => {
         const object = etcdMember("c3", { leave: true, annotations: { [LEAVE_ANNOTATION]: "f03" } });
         const facts = { ...twoControllers, etcdMembers: [...twoControllers.etcdMembers, object] };
         const waiting = removed(leaving({ cluster: facts }));
@@ -217,7 +217,7 @@ describe("finishing an interrupted removal", () => {
         assert.deepEqual([ours.steps.leave, ours.resumes?.id], ["wait-joined-false", "operation-1"]);
     });
 
-    it("goes on where our removal left an object that looks removed from outside", () => {
+    it("continues if its own EtcdMember looks externally removed", () => {
         const facts = { ...twoControllers, nodes: cluster().nodes, etcdMembers: cluster().etcdMembers };
         const plan = removed(leaving({ host: stopped(controllerHost("c3", marked)), cluster: facts }));
         assert.equal(plan.steps.deleteObject && plan.steps.leave === "none" && plan.steps.machine === "reset", true);
@@ -226,7 +226,7 @@ describe("finishing an interrupted removal", () => {
         assert.equal(refused(planRemove(leaving({ host, cluster: facts }))).topic, "removed-out-of-band");
     });
 
-    it("resets what a half-done reset left", () => {
+    it("repeats an interrupted reset", () => {
         const host = blankHost("c3", {
             binary: BINARY,
             units: { controller: unit(["k0s", "controller", "--enable-worker"], "inactive"), worker: undefined },
@@ -235,7 +235,7 @@ describe("finishing an interrupted removal", () => {
         assert.equal(removed(leaving({ host, cluster: twoControllers })).steps.machine, "reset");
     });
 
-    it("takes back the member of an add that failed before", () => {
+    it("removes the member of a failed join", () => {
         const host = stopped(
             controllerHost("c3", {
                 marker: marker("c3", "controller", { operation: record("add") }),
@@ -248,7 +248,7 @@ describe("finishing an interrupted removal", () => {
         assert.equal(plan.member?.name, "");
     });
 
-    it("takes no member for the one that was being removed but that one", () => {
+    it("does not mistake another member for the one being removed", () => {
         const members = [member("c1"), member("c2"), member("c3", { id: 0xf33n })];
         const host = stopped(
             controllerHost("c3", { ...marked, ca: { pki: CA, kubelet: undefined, unreadable: false } }),

@@ -76,11 +76,11 @@ describe("the predecessors of a joining controller", () => {
         ],
         [false, "a named node that the program keeps", marked, succession([], { named: [DEAD], kept: [DEAD] })],
     ];
-    for (const [isOne, title, facts, asked] of cases) {
-        it(`${isOne ? "include" : "exclude"} ${title}`, () => {
+    for (const [isPredecessor, title, facts, asked] of cases) {
+        it(`${isPredecessor ? "include" : "exclude"} ${title}`, () => {
             assert.deepEqual(
                 predecessorsOf(asked, facts).map(({ node }) => node.memberId),
-                isOne ? ["3"] : [],
+                isPredecessor ? ["3"] : [],
             );
         });
     }

@@ -31,7 +31,7 @@ function count(up: readonly boolean[]): { voters: number; healthy: number } {
 
 describe("quorum", () => {
     for (const n of [1, 2, 3, 4, 5, 6, 7]) {
-        it(`lets a voter of ${n} go only where the cluster commits it and lives on`, () => {
+        it(`removes one of ${n} voters only if quorum holds before and afterwards`, () => {
             for (const up of worlds(n)) {
                 up.forEach((targetHealthy, target) => {
                     const rest = up.filter((_, i) => i !== target);
@@ -42,7 +42,7 @@ describe("quorum", () => {
             }
         });
 
-        it(`leaves to k0s only a voter of ${n} that may stop before its removal is committed`, () => {
+        it(`lets k0s remove one of ${n} voters only if quorum survives its early stop`, () => {
             for (const up of worlds(n)) {
                 up.forEach((targetHealthy, target) => {
                     const removal = { ...count(up), targetIsVoter: true, targetHealthy };
@@ -63,7 +63,7 @@ describe("quorum", () => {
         });
     }
 
-    it("says with each refusal what to do first", () => {
+    it("gives advice with each refusal", () => {
         const live = { voters: 3, healthy: 3, targetIsVoter: true, targetHealthy: true, minControllers: 1 };
         const joining = { voters: 3, healthy: 3, learners: 0, unstarted: 0, maxControllers: 7 };
         for (const [permission, advice] of [
@@ -84,12 +84,12 @@ describe("quorum", () => {
         }
     });
 
-    it("lets a learner always go", () => {
+    it("always allows the removal of a learner", () => {
         const learner = { targetIsVoter: false, targetHealthy: false, minControllers: 3 };
         assert.ok(mayRemove({ voters: 3, healthy: 1, ...learner }).ok);
     });
 
-    it("keeps cluster.minControllers and cluster.maxControllers", () => {
+    it("enforces cluster.minControllers and cluster.maxControllers", () => {
         const live = { voters: 3, healthy: 3, targetIsVoter: true, targetHealthy: true };
         assert.ok(mayRemove({ ...live, minControllers: 2 }).ok);
         const below = mayRemove({ ...live, minControllers: 3 });
@@ -103,7 +103,7 @@ describe("quorum", () => {
         assert.equal(mayAdd({ ...healthy, maxControllers: 3 }).ok, false);
     });
 
-    it("lets one that is not healthy go whatever cluster.minControllers is, but not one of which nobody knows", () => {
+    it("ignores cluster.minControllers for an unhealthy member, but not for one of unknown health", () => {
         const dead = { voters: 3, healthy: 2, targetIsVoter: true, targetHealthy: false, minControllers: 3 };
         assert.ok(mayRemove(dead).ok);
         const unknown = mayRemove({ ...dead, targetUnknown: true });
@@ -128,13 +128,13 @@ describe("quorum", () => {
         assert.deepEqual([voters, healthy, learners], [2, 1, 1]);
     });
 
-    it("adds to no cluster with a learner or an unstarted member", () => {
+    it("refuses an add while a learner or an unstarted member exists", () => {
         const healthy = { voters: 3, healthy: 3, maxControllers: 7 };
         assert.equal(mayAdd({ ...healthy, learners: 1, unstarted: 0 }).ok, false);
         assert.equal(mayAdd({ ...healthy, learners: 0, unstarted: 1 }).ok, false);
     });
 
-    it("removes by ID what k0s cannot take out itself", () => {
+    it("removes a member by ID if k0s cannot remove it", () => {
         const live = {
             voters: 3,
             healthy: 3,

@@ -35,14 +35,14 @@ describe("planning a rebuild", () => {
         assert.equal(plan.howToLeave, "member-remove");
     });
 
-    it("resets a machine of ours before it joins again", () => {
+    it("resets an owned machine before it rejoins", () => {
         const host = { ...stopped(controllerHost("c3")), data: { ...blankHost("c3").data, exists: true, pki: true } };
         const plan = rebuild(host);
         assert.ok(plan.kind === "remove");
         assert.deepEqual([plan.touchesHost, plan.steps.machine], [true, "reset"]);
     });
 
-    it("is refused where the host's etcd keeps its data elsewhere, or nobody can tell whether it does", () => {
+    it("is refused if the host's etcd directory is custom or unknown", () => {
         const lost = stopped(controllerHost("c3"));
         const keeping = (etcdDirectories: readonly string[] | undefined, machineId = lost.machineId): HostFacts => ({
             ...{ ...lost, machineId },
@@ -64,25 +64,25 @@ describe("planning a rebuild", () => {
         assert.match(refused(rebuild(blankHost("c3"), { cluster: facts })).what, /^it cannot be added again: 3 of 4/);
     });
 
-    it("is refused where the removal is: without quorum nothing is taken out", () => {
+    it("is refused if the removal lacks quorum", () => {
         const two = cluster({ members: [member("c1"), member("c3", { health: "unhealthy" })] }, ["c1", "c3"]);
         assert.equal(refused(rebuild(blankHost("c3"), { cluster: two })).topic, "quorum");
     });
 
-    it("is refused for a machine that is not reset, because its etcd does not say which cluster it serves", () => {
+    it("is refused if the host cannot be reset because its etcd's cluster is unknown", () => {
         const refusal = refused(rebuild(controllerHost("c3"), { targetEtcd: { hangs: "no answer" } }));
         assert.match(refusal.what, /^it cannot be (added again|rebuilt): /);
         assert.equal(rebuild(controllerHost("c3")).kind, "remove");
     });
 
-    it("is refused where the name of the new machine belongs to somebody else", () => {
+    it("is refused if the new machine's name is taken", () => {
         const host = blankHost("c3", { machineId: "machine-new" });
         const plan = planRebuild({ ...leaving({ cluster: ghost }), host }, { ...again, nodeName: "c2" });
         assert.equal(refused(plan).topic, "name-taken");
     });
 });
 
-describe("the end of a cluster", () => {
+describe("a destroyed cluster", () => {
     const known = { clusterId: CLUSTER_ID, machineId: "machine-c3", token: TOKEN };
     const operation = record("remove", { endsCluster: true });
     const host = (change: Partial<HostFacts> = {}): HostFacts => ({
@@ -90,12 +90,12 @@ describe("the end of a cluster", () => {
         ...change,
     });
 
-    it("is told by our marker on a controller that cannot be started any more", () => {
+    it("is recognised by the marker on a controller that can no longer start", () => {
         assert.equal(isAfterEnd(host({ units: { controller: undefined, worker: undefined } }), known), true);
         assert.equal(isAfterEnd(blankHost("c3", { marker: host().marker }), known), true);
     });
 
-    it("is not told by a marker of another operation, token, cluster or machine, nor while k0s runs", () => {
+    it("is not inferred from a marker of another operation, token, cluster or machine, or while k0s runs", () => {
         assert.equal(isAfterEnd(host({ marker: marker("c3", "controller") }), known), false);
         const plain = marker("c3", "controller", { operation: record("remove") });
         assert.equal(isAfterEnd(host({ marker: plain }), known), false);
@@ -107,14 +107,14 @@ describe("the end of a cluster", () => {
         assert.equal(isAfterEnd(running, known), false);
     });
 
-    it("is not told of a controller that can be started: its cluster may have gone on", () => {
+    it("is not inferred if the controller can still start", () => {
         const data = { ...host().data, etcdIds: { memberId: 0xf03n, clusterId: 0xabcn } };
         const state = { ...known, memberId: "f03", caFingerprint: CA };
         assert.equal(isAfterEnd(host({ data }), state), false);
         assert.equal(isAfterEnd(host({ data: { ...data, etcdDatabase: false } }), state), true);
     });
 
-    it("resets the machine where it is provably ours and k0sctl is not at work on it", () => {
+    it("has its host reset only if ownership is proven and k0sctl holds no lock", () => {
         const ended = { ...known, caFingerprint: CA };
         const plan = (change: Partial<HostFacts>) => planAfterEnd(host(change), { role: "controller" }, ended);
         assert.equal(plan({}).kind, "reset");

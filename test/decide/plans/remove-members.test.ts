@@ -107,7 +107,7 @@ describe("removing a controller by its member", () => {
             }
         });
 
-        it(`scenario ${scenario}: the member in state at another address is not taken for it`, () => {
+        it(`scenario ${scenario}: the stored member is not matched at another address`, () => {
             const moved = member("c3", { peerHosts: ["10.9.9.9"] });
             const refusal = refused(
                 planRemove(situation(state, [moved], [etcdMember("c3", { peerAddress: "10.9.9.9" })])),
@@ -115,14 +115,14 @@ describe("removing a controller by its member", () => {
             assert.match(refusal.what, /VerdictUnknown/);
         });
 
-        it(`scenario ${scenario}: a newer member at its address is not the one in state, but the one that is there`, () => {
+        it(`scenario ${scenario}: the current member at its address is used instead of the stored one`, () => {
             const plan = removed(situation(state, [again], [etcdMember("c3", { memberId: 7n })]));
             assert.equal(plan.member?.id, 7n);
             assert.ok(plan.verdict?.evidence.some((line) => line.includes("not f03 as recorded in state")));
         });
     }
 
-    it("compares addresses, not how they are written", () => {
+    it("normalises addresses before comparing them", () => {
         const host = controllerHost("c3", { address: "2001:db8:0::3", addresses: ["2001:db8:0:0::3"] });
         const peerHosts = ["2001:DB8::3"];
         const facts = cluster({

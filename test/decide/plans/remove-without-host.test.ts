@@ -26,11 +26,11 @@ describe("removing without the host", () => {
         heartbeats: {},
     });
 
-    it("is refused unless the program says so", () => {
+    it("is refused unless the program allows it", () => {
         assert.equal(refused(planRemove(leaving({ host: undefined, cluster: dead }))).topic, undefined);
     });
 
-    it("takes a dead controller out of the cluster by ID, without draining", () => {
+    it("removes a dead controller by member ID, without draining", () => {
         const plan = removed(leaving({ host: undefined, cluster: dead, inputs: cut }));
         assert.deepEqual(plan.steps, {
             drain: false,
@@ -45,13 +45,13 @@ describe("removing without the host", () => {
         assert.equal(plan.touchesHost, false);
     });
 
-    describe("of a node that lives", () => {
+    describe("if the node is alive", () => {
         const ended = { ...cluster().heartbeats, c3: NOW - 21_000 };
         const heard = { ...ended, c3: NOW - 20_000 };
         const c3 = (change: Partial<ClusterFacts>) =>
             leaving({ host: undefined, cluster: cluster(change), inputs: cut });
 
-        it("drains first, because its pods end with its kubelet, and that with the leave", () => {
+        it("drains first, because the leave stops the kubelet and its pods", () => {
             const kubelet = removed(c3({ members: dead.members, heartbeats: heard })).steps;
             assert.deepEqual([kubelet.drain, kubelet.order], [true, "drain-first"]);
             const member = removed(c3({ nodes: dead.nodes, heartbeats: {} })).steps;
@@ -67,7 +67,7 @@ describe("removing without the host", () => {
             assert.equal(removed(leaving({ host })).steps.order, "drain-first");
         });
 
-        it("deletes the object of a member that has left before its drain, as for a host that answers", () => {
+        it("deletes a departed member's EtcdMember before the drain, as for a reachable host", () => {
             const gone = { members: twoControllers.members, heartbeats: heard };
             const annotations = { [LEAVE_ANNOTATION]: "f03" };
             const object = etcdMember("c3", { leave: true, joined: "False", annotations });
@@ -79,7 +79,7 @@ describe("removing without the host", () => {
         const key = (change: Partial<ClusterFacts>, said = inputs as RemovalSituation["inputs"]) =>
             planRemove(leaving({ host: undefined, otherHostKey: KEY, cluster: cluster(change), inputs: said }));
 
-        it("is refused for a host that only shows another key, until it is dead, and looked at again for a minute", () => {
+        it("refuses a changed host key until the node is dead, and rechecks for a minute", () => {
             for (const [change, words] of [
                 [{}, /the node is alive: the kubelet of Node c3 renews its Lease$/],
                 [{ heartbeats: ended }, /the node is alive: its etcd member c3 is healthy$/],
@@ -104,18 +104,18 @@ describe("removing without the host", () => {
             assert.equal(key({}, cut).kind, "remove");
         });
 
-        it("is not refused for the Node of another machine, which only has its name", () => {
+        it("ignores a Node of the same name on another machine", () => {
             const nodes = [node("c1"), node("c2"), node("c3", { machineId: "new" })];
             assert.equal(key({ nodes, members: dead.members }).kind, "remove");
         });
 
-        it("is not told from the member of a machine that came after, which is refused as what it is", () => {
+        it("does not count a successor's member as a sign of life, and refuses to remove it", () => {
             const state = { token: TOKEN, machineId: "machine-old" };
             const others = leaving({ host: undefined, otherHostKey: KEY, state });
             assert.equal(refused(planRemove(others)).topic, "ghost-member");
         });
 
-        it("is refused for a worker's key as well, whoever has its address", () => {
+        it("refuses a worker's changed host key too, whichever machine has its address", () => {
             const state = { token: TOKEN, machineId: "machine-w1" };
             const w1 = (facts: ClusterFacts) =>
                 planRemove({ ...worker({ state }), host: undefined, otherHostKey: KEY, cluster: facts });
@@ -130,14 +130,14 @@ describe("removing without the host", () => {
         });
     });
 
-    it("is what happens when another machine has the address now", () => {
+    it("applies if another machine has the address now", () => {
         const plan = removed(leaving({ host: blankHost("c3", { machineId: "new" }), cluster: dead }));
         assert.equal(plan.touchesHost, false);
         assert.equal(plan.member?.id, memberId("c3"));
         assert.match(plan.notes.join(), /now a different machine/);
     });
 
-    it("knows the Node of the machine that came after, which has what goes by the address", () => {
+    it("identifies the Node of the successor at the same address", () => {
         const state = { token: TOKEN, machineId: "machine-w1" };
         const gone = worker({ host: blankHost("w1", { machineId: "new" }), state });
         const nodes = [node("c1"), node("w9", { addresses: [address("w1")], machineId: "new" })];
@@ -149,7 +149,7 @@ describe("removing without the host", () => {
         }
     });
 
-    it("never removes the member of the machine that came after", () => {
+    it("never removes a successor's member", () => {
         const members = [member("c1"), member("c2"), member("c3", { id: 0xf33n })];
         const facts = cluster({
             members,
@@ -159,7 +159,7 @@ describe("removing without the host", () => {
         assert.equal(refused(planRemove(leaving({ host, cluster: facts }))).kind, "refuse");
     });
 
-    it("never removes the member of the machine that came after a join of ours that did not get so far", () => {
+    it("never removes a successor's member after an incomplete join", () => {
         const state = { token: TOKEN, machineId: "machine-old" };
         const begun = leaving({ host: undefined, inputs: cut, state });
         assert.equal(refused(planRemove({ ...begun, cluster: cluster() })).topic, "ghost-member");
@@ -167,7 +167,7 @@ describe("removing without the host", () => {
         assert.equal(refused(planRemove({ ...begun, cluster: without })).topic, "ghost-member");
     });
 
-    it("of a worker does not mind that a controller has its address by now", () => {
+    it("removes a worker even if a controller now has its address", () => {
         const state = { token: TOKEN, machineId: "machine-w1" };
         const gone = worker({ host: blankHost("w1", { machineId: "new" }), state });
         const c9 = member("c9", { peerHosts: [address("w1")] });

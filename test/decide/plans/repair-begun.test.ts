@@ -18,22 +18,22 @@ describe("repair of a machine that was replaced", () => {
         state: { token: TOKEN, machineId: "machine-c3", memberId: "f03" },
     });
 
-    it("is a rebuild where the new one is blank and the old one can be removed", () => {
+    it("rebuilds the node if the new machine is blank and the old node can be removed", () => {
         assert.equal(repairFor(replaced(blankHost("c3"), dead)).action, "rebuild");
         assert.equal(repairFor(replaced(blankHost("c3"), { ...ended, ...withoutC3 })).topic, "removed-out-of-band");
     });
 
-    it("is a rebuild too where our own record explains what is left of the old one", () => {
+    it("rebuilds the node if this resource's record explains the old node's leftovers", () => {
         const left = record("rebuild", { removing: "f03" });
         const repair = repairFor({ ...replaced(blankHost("c3"), { ...ended, ...withoutC3 }), record: left });
         assert.equal(repair.action, "rebuild");
     });
 
-    it("fails where something is on the new one", () => {
+    it("fails if the new machine is not blank", () => {
         assert.equal(repairFor(replaced(c3)).action, "fail");
     });
 
-    it("goes on where our own rebuild has claimed the new one", () => {
+    it("continues if an interrupted rebuild has claimed the new machine", () => {
         const claimed = marker("c3", "controller", { machineId: "machine-new" });
         const done = repairFor(replaced({ ...c3, marker: claimed }));
         assert.deepEqual([done.action, done.drift.length], ["adopt", 1]);
@@ -42,25 +42,25 @@ describe("repair of a machine that was replaced", () => {
     });
 });
 
-describe("repair after an operation of ours that did not end", () => {
+describe("repair after an interrupted operation", () => {
     const marked = (host: HostFacts, kind: "add" | "remove" | "rebuild"): HostFacts => ({
         ...host,
         marker: marker("c3", "controller", { operation: record(kind, { removing: "f03" }) }),
     });
 
-    it("finishes a join, whatever the table says of the state", () => {
+    it("finishes a join regardless of the repair table", () => {
         for (const host of [c3, stopped(c3)]) {
             assert.equal(repairFor(situation("c3", marked(host, "add"), {})).action, "finish");
         }
     });
 
-    it("forgets a removal that has changed nothing yet", () => {
+    it("abandons a removal that has changed nothing yet", () => {
         const repair = repairFor(situation("c3", marked(c3, "remove"), {}));
         assert.deepEqual(repair.drift, ["an earlier operation on this node (remove) was interrupted"]);
         assert.equal(repair.action, "adopt");
     });
 
-    it("finishes a removal that cannot be taken back, and adds the node again", () => {
+    it("finishes an irreversible removal, and rejoins the node", () => {
         assert.equal(repairFor(situation("c3", marked(c3, "remove"), askedToLeave)).action, "rebuild");
         assert.equal(repairFor(situation("c3", marked(c3, "rebuild"), withoutC3)).action, "rebuild");
     });

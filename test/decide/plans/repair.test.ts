@@ -178,7 +178,7 @@ describe("repair", () => {
         });
     }
 
-    it("reports a second cluster in those words", () => {
+    it("reports a second cluster explicitly", () => {
         const targetEtcd = { clusterId: 1n, memberIds: [] };
         const repair = repairFor({ ...situation("c3", c3, {}), targetEtcd });
         assert.equal(repair.action, "fail");
@@ -191,12 +191,12 @@ describe("repair", () => {
         assert.notEqual(repair.action, "start");
     });
 
-    it("looks again at what every start passes through", () => {
+    it("rechecks the transient states of a normal start", () => {
         assert.equal(repairFor(situation("c3", { ...c3, status: starting }, {})).lookAgain, true);
         assert.equal(repairFor(situation("c3", stopped(c3), {})).lookAgain, false);
     });
 
-    it("un-cordons what we cordoned, and nothing else", () => {
+    it("uncordons only Nodes that pulumi-mke cordoned", () => {
         const cordoned = (annotations: Record<string, string>) => ({
             nodes: [
                 ...others,
@@ -209,7 +209,7 @@ describe("repair", () => {
         assert.deepEqual([theirs.action, theirs.uncordon, theirs.drift], ["nothing", false, []]);
     });
 
-    it("takes our mark from a Node that is not cordoned, before somebody else's cordon is taken for ours", () => {
+    it("removes a stale cordon annotation from an uncordoned Node", () => {
         const annotations = { [OWNER_ANNOTATION]: OWNER, [CORDON_ANNOTATION]: "operation-1" };
         const marked = repairFor(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
         assert.deepEqual([marked.action, marked.uncordon], ["adopt", true]);
@@ -237,7 +237,7 @@ describe("repair", () => {
             repairFor(situation(name, { ...host, hostName: "Other" }, change));
         const WORDS = (name: string) => `the machine was renamed to other, but its Node is ${name}`;
 
-        it("fails at once and says so, whatever its k0s does", () => {
+        it("fails immediately and reports the rename, in any state of k0s", () => {
             for (const age of [1000, 90_000]) {
                 const { action, drift, topic, lookAgain, advice } = renamed(w1, notReady("w1", NOW - age));
                 assert.deepEqual([action, topic, lookAgain, drift[0]], ["fail", "renamed-machine", false, WORDS("w1")]);
@@ -257,14 +257,14 @@ describe("repair", () => {
             assert.match(controller.advice ?? "", /restart k0scontroller/);
         });
 
-        it("is no drift while its Node is Ready, nor where the service gives the name", () => {
+        it("reports no drift while the Node is Ready, or if the service sets the name", () => {
             assert.deepEqual(renamed(w1, {}).drift, []);
             const args = ["/usr/local/bin/k0s", "worker", "--kubelet-extra-args=--hostname-override=w1"];
             const named = { ...w1, units: { controller: undefined, worker: unit(args) } };
             assert.equal(renamed(named, notReady("w1", NOW - 90_000)).action, "wait-ready");
         });
 
-        it("is rebuilt where it is to be, and is nothing to a controller without a kubelet", () => {
+        it("still allows a rebuild, and ignores a controller without a kubelet", () => {
             assert.equal(renamed(blankHost("w1"), {}).action, "rebuild");
             assert.equal(renamed(noData, {}, "c3").action, "rebuild");
             const plain = { controller: unit(["/usr/local/bin/k0s", "controller"]), worker: undefined };
@@ -281,7 +281,7 @@ describe("repair", () => {
         const gone = { nodes: others, members: [member("c1"), member("c2")], etcdMembers: [] };
         const dead = { ...notReady("w1", 1), heartbeats: {} };
 
-        it("fails while the old one is alive, names `triggers`, and is looked at again for a minute", () => {
+        it("fails while the old machine is alive, suggests `triggers`, and rechecks for a minute", () => {
             for (const [name, change, words] of [
                 ["w1", {}, /the previous machine is alive: the kubelet of Node w1 renews its Lease/],
                 ["c3", { nodes: others }, /the previous machine is alive: its etcd member c3 is healthy/],
@@ -309,7 +309,7 @@ describe("repair", () => {
             }
         });
 
-        it("is a rebuild once the old one is dead, or where a machine that came after only has its name", () => {
+        it("rebuilds the node once the old machine is dead, or if a successor only shares its name", () => {
             assert.equal(elsewhere("w1", dead).action, "rebuild");
             assert.equal(elsewhere("w1", { ...dead, heartbeats: { w1: NOW - 60_000 } }).action, "rebuild");
             assert.equal(elsewhere("c3", gone).action, "rebuild");
@@ -320,7 +320,7 @@ describe("repair", () => {
         });
     });
 
-    it("brings back the program's labels, and nobody else's", () => {
+    it("restores only the program's labels", () => {
         const labels = { zone: "a", disk: "ssd" };
         const labelled = (found: Record<string, string>) => ({
             nodes: [...others, annotated("w1", { labels: found })],
@@ -332,7 +332,7 @@ describe("repair", () => {
         assert.deepEqual([same.action, same.drift], ["nothing", []]);
     });
 
-    it("starts no controller whose member in etcd is another one than in state", () => {
+    it("does not start a controller whose member ID differs from the state", () => {
         const stoppedC3 = situation("c3", stopped(c3), {});
         const known = { ...stoppedC3, state: { ...stoppedC3.state, memberId: "f03" } };
         assert.equal(repairFor(known).action, "start");

@@ -34,13 +34,13 @@ describe("resuming an interrupted add", () => {
         assert.equal(plan.resumes?.id, "operation-1");
     });
 
-    it("takes back the unstarted member of its join", () => {
+    it("removes the unstarted member of its join", () => {
         const plan = added(controller({ host: installed, cluster: unstarted() }));
         assert.equal(plan.undo?.member?.id, memberId("c3"));
         assert.equal(plan.undo.resetHost, true);
     });
 
-    it("goes on with a member that was started", () => {
+    it("continues with a member that has started", () => {
         const members = [...twoControllers.members, member("c3", { learner: true })];
         const host = controllerHost("c3", { marker: marked("controller") });
         const plan = added(controller({ host, cluster: { ...twoControllers, members } }));
@@ -49,7 +49,7 @@ describe("resuming an interrupted add", () => {
         assert.equal(plan.lookAgain, true);
     });
 
-    it("does not go on where the CA of this cluster cannot be read on the host: nobody knows what runs there", () => {
+    it("does not continue if the cluster's CA is unreadable on the host", () => {
         const members = [...twoControllers.members, member("c3")];
         const ca = { pki: undefined, kubelet: undefined, unreadable: true };
         const host = stopped(controllerHost("c3", { marker: marked("controller"), ca }));
@@ -81,26 +81,26 @@ describe("resuming an interrupted add", () => {
             assert.deepEqual(unregistered.undo, { resetHost: true });
         });
 
-        it("goes on where it is still there, or the Node is Ready all the same", () => {
+        it("continues if that controller still exists or the Node is Ready", () => {
             for (const plan of [joining("https://10.0.0.2:6443"), joining(GONE, {}, true)]) {
                 assert.equal(plan.steps.kind, "continue-worker");
                 assert.equal(plan.undo, undefined);
             }
         });
 
-        it("goes on where no single controller matters, or an address is not known to be one", () => {
+        it("continues if the API is load-balanced or the address is not a known controller's", () => {
             for (const apiAccess of ["external", "node-local"] as const)
                 assert.equal(joining(GONE, { apiAccess }).steps.kind, "continue-worker");
             assert.equal(joining("https://api.example:6443").steps.kind, "continue-worker");
         });
 
-        it("changes nothing for one that is no join of ours", () => {
+        it("does not apply without an interrupted join of this resource", () => {
             const host = workerHost("w1", { apiServer: GONE });
             assert.equal(added(worker({ host })).undo, undefined);
         });
     });
 
-    it("believes a record in the lock as well, if it is about this host", () => {
+    it("accepts the lock's record for this host", () => {
         const facts = { host: blankHost("c3"), cluster: unstarted() };
         assert.equal(added(controller({ ...facts, record: record("add") })).resumes?.id, "operation-1");
         for (const other of [record("add", { target: "10.9.9.9" }), record("add", { owner: "x" })]) {
@@ -108,7 +108,7 @@ describe("resuming an interrupted add", () => {
         }
     });
 
-    it("resets and starts nothing by the record in the lock alone: another machine may have the address by now", () => {
+    it("does not reset or start a host on the lock's record alone, because its address may be reassigned", () => {
         const begun = { ...controllerHost("c3"), marker: undefined };
         const members = [...twoControllers.members, member("c3", { learner: true })];
         for (const [situation, topic] of [
@@ -121,14 +121,14 @@ describe("resuming an interrupted add", () => {
         }
     });
 
-    it("takes this cluster's CA on the machine in state for a marker that got lost", () => {
+    it("accepts the cluster's CA and the stored machine ID if the marker is missing", () => {
         const host = { ...stopped(workerHost("w1")), marker: undefined };
         const told = record("add", { target: host.address });
         const known = worker({ host, record: told, state: { token: TOKEN, machineId: host.machineId } });
         assert.deepEqual(added(known).undo, { resetHost: true });
     });
 
-    it("believes the record in the lock also beside a reinstall in the marker, which explains nothing", () => {
+    it("accepts the lock's record even if the marker records a reinstall", () => {
         const reinstall = marker("c3", "controller", { operation: record("reinstall", { id: "operation-0" }) });
         const host = { ...installed, marker: reinstall };
         assert.equal(added(controller({ host, record: record("add") })).resumes?.id, "operation-1");
@@ -136,7 +136,7 @@ describe("resuming an interrupted add", () => {
         assert.equal(refused(planAdd(controller({ host, record: record("reinstall") }))).topic, "unknown-state");
     });
 
-    it("lets the matrix stand where there is no record, or a member that was there before", () => {
+    it("follows the node matrix if there is no record or the member predates the join", () => {
         assert.equal(
             refused(planAdd(controller({ host: { ...installed, marker: undefined } }))).topic,
             "unknown-state",
@@ -146,7 +146,7 @@ describe("resuming an interrupted add", () => {
         assert.equal(plan.kind, "refuse");
     });
 
-    it("cleans the object of a member that our own interrupted removal took out", () => {
+    it("deletes the EtcdMember that an interrupted removal left", () => {
         const operation = record("remove", { removing: "f03" });
         const facts = {
             ...twoControllers,

@@ -44,7 +44,7 @@ function verdict(role: "worker" | "controller", run: Partial<DeleteInRun>, facts
     );
 }
 
-describe("the guards that judge a delete by its run", () => {
+describe("the guards that check a delete against the rest of its run", () => {
     const LAST = { isLast: true, cluster: clusterWith(false) };
     const LISTED = /still lists this host/;
     const STAYS = /it stays in the cluster/;

@@ -32,7 +32,7 @@ describe("workers that a removal strands", () => {
         assert.ok(!isStranded("https://10.0.0.2:6443"));
     });
 
-    it("are those of which nobody knows, where workers use the controllers themselves", () => {
+    it("include workers with an unknown API server if the cluster has no load balancer", () => {
         assert.deepEqual(strandedWorkers(marked(undefined), LEAVING), [
             "it is not known which API server worker w1 uses",
         ]);
@@ -47,12 +47,12 @@ describe("workers that a removal strands", () => {
         for (const local of ["127.0.0.1", "localhost", "[::1]"]) assert.ok(!isStranded(`https://${local}:7443`));
     });
 
-    it("are those whose own mark names it, whatever the cluster is configured for by now", () => {
+    it("include workers whose annotation names the controller, regardless of the current configuration", () => {
         assert.ok(isStranded("https://10.0.0.3:6443", { apiAccess: "external", externalAddress: "10.0.0.100" }));
         assert.ok(isStranded("https://10.0.0.3:6443", { apiAccess: "node-local" }));
     });
 
-    it("are those whose name leads nowhere else, or nobody knows where", () => {
+    it("include workers whose server name resolves only to that controller, or not at all", () => {
         const name = "https://c3.example.com:6443";
         assert.ok(isStranded(name, {}, { "c3.example.com": ["10.0.0.3", "fd00::3"] }));
         assert.ok(!isStranded(name, {}, { "c3.example.com": ["10.0.0.3", "10.0.0.2"] }));
@@ -61,7 +61,7 @@ describe("workers that a removal strands", () => {
         assert.ok(isStranded(name, {}, { "c3.example.com": [] }));
     });
 
-    it("have names looked up only where there is a name", () => {
+    it("need DNS lookups only for host names", () => {
         const urls = [
             "https://10.0.0.3:6443",
             "https://localhost:7443",
@@ -98,7 +98,7 @@ describe("workers that a removal strands", () => {
 });
 
 describe("an external address that is the leaving controller's own", () => {
-    it("is no balancer", () => {
+    it("does not count as a load balancer", () => {
         const access = { apiAccess: "external", externalAddress: "10.0.0.3" } as const;
         assert.deepEqual(accessWithout(["10.0.0.3"], access), {});
         assert.deepEqual(accessWithout(["10.0.0.2"], access), access);
@@ -108,7 +108,7 @@ describe("an external address that is the leaving controller's own", () => {
         }
     });
 
-    it("is one where it moves between the controllers: the machine only has it today", () => {
+    it("counts as a load balancer if it is a floating IP", () => {
         const access = { apiAccess: "external", externalAddress: "10.0.0.100" } as const;
         const host = leaving().host;
         assert.ok(host);

@@ -12,9 +12,9 @@ function problems(change: Partial<ClusterFacts>, exempt = nobody as Parameters<t
 }
 
 describe("the health of a cluster", () => {
-    it("finds nothing wrong with a healthy one", () => assert.deepEqual(problems({}), []));
+    it("reports no problem for a healthy cluster", () => assert.deepEqual(problems({}), []));
 
-    it("waits for a controller's NotReady Node while the control plane is worked on, and for no worker's", () => {
+    it("waits for a NotReady controller during a control plane operation, but not for a worker", () => {
         const nodes = [node("c1"), node("c3", { ready: false }), node("w1", { ready: false })];
         const moving = { ...nobody, controlPlaneMoves: true };
         const found = (exempt: typeof nobody): unknown => problems({ nodes }, exempt).map(([, transient]) => transient);
@@ -80,13 +80,13 @@ describe("the health of a cluster", () => {
         assert.deepEqual(problems({ leaderId: undefined }), [["etcd has no leader", true, undefined]]);
     });
 
-    it("stops at an alarm", () => {
+    it("refuses an etcd alarm", () => {
         assert.deepEqual(problems({ alarms: ["NOSPACE on f02"] }), [
             ["etcd alarm NOSPACE on f02", false, "unhealthy-bystander"],
         ]);
     });
 
-    it("stops at a ghost, with its address and ID", () => {
+    it("refuses a ghost member, with its address and ID", () => {
         const ghost = member("c9", { peerHosts: ["10.0.0.99"] });
         assert.deepEqual(problems({ members: [...two, ghost] }), [
             ["etcd member c9 at 10.0.0.99 (f09) belongs to no known controller: a ghost member", false, "ghost-member"],
@@ -103,7 +103,7 @@ describe("the health of a cluster", () => {
         assert.equal(problems({ ...base, etcdMembers: [etcdMember("c9", { memberId: 1n })] }).length, 1);
     });
 
-    it("stops at members that are unstarted, learners, unhealthy or not proven healthy", () => {
+    it("refuses members that are unstarted, learners, unhealthy or not proven healthy", () => {
         const found = (change: object) => problems({ members: [...two, member("c3", change)] });
         assert.deepEqual(found({ name: "" }), [
             ["etcd member <unnamed> at 10.0.0.3 (f03) was added and never started", false, "ghost-member"],
@@ -125,14 +125,14 @@ describe("the health of a cluster", () => {
         assert.deepEqual(problems({ etcdMembers }, { nodeNames: [], memberIds: [memberId("c3")] }), []);
     });
 
-    it("waits for a Node that is NotReady for less than a minute, and stops at one that is longer", () => {
+    it("waits for a NotReady Node for a minute, then refuses", () => {
         const since = (age: number) => problems({ nodes: [node("w1", { ready: false, readySince: NOW - age })] });
         assert.deepEqual(since(59_999), [["Node w1 is NotReady", true, "unhealthy-bystander"]]);
         assert.deepEqual(since(60_000), [["Node w1 is NotReady", false, "unhealthy-bystander"]]);
         assert.deepEqual(problems({ nodes: [node("w1", { ready: false, readySince: 0 })] })[0]?.[1], false);
     });
 
-    it("says what a machine that is gone or was wiped left behind, and how it goes, and of nothing that lives", () => {
+    it("advises how to remove the leftovers of a deleted or wiped machine, but never of a live one", () => {
         const nodes = [node("w1", { ready: false })];
         const advice = (heartbeats: ClusterFacts["heartbeats"]) =>
             clusterProblems(cluster({ nodes, heartbeats }), nobody).map((problem) =>
@@ -150,7 +150,7 @@ describe("the health of a cluster", () => {
         assert.deepEqual(problems({ nodes, members }, { nodeNames: ["c3"], memberIds: [memberId("c3")] }), []);
     });
 
-    it("stops at controllers of different versions, but not at a ControlNode of one that left", () => {
+    it("refuses mixed controller versions, but ignores a former controller's ControlNode", () => {
         const old = { k0sVersion: "v1.35.4+k0s.0" };
         const what = "controller c2 runs k0s v1.35.4+k0s.0, but c1 runs v1.36.3+k0s.2";
         assert.deepEqual(problems({ controlNodes: [controlNode("c2", old)] }), [[what, false, "version-mismatch"]]);

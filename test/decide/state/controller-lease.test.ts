@@ -15,7 +15,7 @@ describe("the Leases that a controller leaves behind", () => {
         assert.deepEqual(leasesLeftBy({ ...leaver, object }, cluster()), ["k0s-ctrl-node-3"]);
     });
 
-    it("go by each of its names where no EtcdMember says more", () => {
+    it("are derived from its names if no EtcdMember specifies one", () => {
         for (const object of [leaver.object, undefined]) {
             const names = ["node-3", "C3", "c3"];
             const found = leasesLeftBy({ ...leaver, object, names }, cluster());
@@ -23,7 +23,7 @@ describe("the Leases that a controller leaves behind", () => {
         }
     });
 
-    it("are none that another controller may hold: by its host's name, its Node's, or as its EtcdMember says", () => {
+    it("exclude those that match another controller's host name, Node name or EtcdMember", () => {
         const facts = cluster();
         const others = [
             { members: [...facts.members, member("c9", { name: "node-3" })] },

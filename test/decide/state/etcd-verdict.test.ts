@@ -166,7 +166,7 @@ describe("etcd verdicts", () => {
         assert.equal(verdict([], objects).verdict, "VerdictMemberLeftCRNeedsCleanup");
     });
 
-    it("does not take the member that state knows for this node's when it is at another address", () => {
+    it("does not match the stored member if it has another address", () => {
         const report = verdict([member("c3", { peerHosts: ["10.9.9.9"] })], [], { memberId: memberId("c3") });
         assert.equal(report.verdict, "VerdictUnknown");
     });
@@ -184,7 +184,7 @@ describe("etcd verdicts", () => {
         assert.equal(report.object?.name, "c3");
     });
 
-    it("says what it saw, with addresses and IDs", () => {
+    it("reports its evidence, with addresses and IDs", () => {
         assert.deepEqual(verdict([member("c3")], [etcdMember("c3", { leave: true, annotations: asked })]).evidence, [
             "etcd lists a voter c3 at 10.0.0.3 (f03)",
             "EtcdMember c3 has member ID f03 at 10.0.0.3, Joined=True, leave requested, leave annotation for member f03",

@@ -40,7 +40,7 @@ describe("the evidence about the external address", () => {
         it(`rates ${title} as ${coverage}`, () =>
             assert.equal(coverageOf(samples, { own: OWN, staying: [STAYING], ...more }), coverage));
 
-    it("withdraws an objection only for a controller that stays", () => {
+    it("clears a problem only once a remaining controller responds", () => {
         for (const found of ["sole", "elsewhere", "unknown"] as const)
             assert.equal(latestEvidence("departing", found), "departing");
         assert.equal(latestEvidence("sole", "unknown"), "sole");

@@ -26,7 +26,7 @@ describe("a node", () => {
         assert.equal(isGone(situation({ state: {} })), true);
     });
 
-    it("is not gone because its host does not answer", () => {
+    it("is not gone merely because its host is unreachable", () => {
         assert.equal(isGone(situation({ host: undefined })), false);
     });
 

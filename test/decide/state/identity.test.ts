@@ -41,7 +41,7 @@ describe("which cluster a host belongs to", () => {
     }
 });
 
-describe("whose machine it is", () => {
+describe("ownership of a machine", () => {
     const unmarked = (host: HostFacts): HostFacts => ({ ...host, marker: undefined });
     const cases: readonly (readonly [
         string,
@@ -129,7 +129,7 @@ describe("ownership", () => {
         assert.doesNotMatch(adviceFor("w2"), /takeOver/);
     });
 
-    it("tells another token of the same owner", () => {
+    it("detects a different token of the same owner", () => {
         const claim = { owner: OWNER, adopt: "unmarked" } as const;
         assert.equal(ownership(host(mine), undefined, { ...claim, token: TOKEN }).token, "same");
         assert.equal(ownership(host(mine), undefined, { ...claim, token: "newer" }).token, "other");

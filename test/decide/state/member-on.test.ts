@@ -13,7 +13,7 @@ function machine(id: bigint | undefined, addresses: readonly string[] = own, clu
     return id === undefined ? host : { ...host, data: { ...host.data, etcdIds: { memberId: id, clusterId } } };
 }
 
-describe("the etcd member that a machine is", () => {
+describe("a machine's etcd member", () => {
     const [c1, c2, c3] = [member("c1"), member("c2"), member("c3")];
     const cases: readonly (readonly [what: string, host: HostFacts, others: typeof c1, at: string | undefined])[] = [
         ["has its private address, whatever `host` is", machine(c3.id), c2, address("c3")],
@@ -30,7 +30,7 @@ describe("the etcd member that a machine is", () => {
         it(what, () => assert.equal(addressInEtcd(host, cluster({ members: [c1, other, c3] })), expected));
     }
 
-    it("is never another's, although that has its address", () => {
+    it("is never another machine's member with the same address", () => {
         const members = [c1, member("c2", { peerHosts: [PUBLIC] }), c3];
         assert.equal(memberOn(machine(c3.id), cluster({ members }), PUBLIC)?.id, memberId("c3"));
         assert.equal(memberOn(machine(0xf09n), cluster({ members }), PUBLIC), undefined);

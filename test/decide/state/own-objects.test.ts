@@ -11,18 +11,18 @@ const balanced = cluster({
 });
 
 describe("a ControlNode whose address is a balancer's", () => {
-    it("is the controller's whose EtcdMember has its name", () => {
+    it("belongs to the controller whose EtcdMember has the same name", () => {
         assert.deepEqual(nameCollisions(controllerHost("c3"), balanced, "c3"), []);
         assert.equal(removed(leaving({ cluster: balanced })).controlNode?.name, "c3");
     });
 
-    it("is nobody else's, although the machine has that address today", () => {
+    it("does not belong to another machine that currently holds the address", () => {
         const host = controllerHost("c3");
         const holder = { ...host, addresses: [...host.addresses, BALANCER] };
         assert.equal(removed(leaving({ host: holder, cluster: balanced })).controlNode?.name, "c3");
     });
 
-    it("is another machine's where that name's EtcdMember is elsewhere, or there is none", () => {
+    it("belongs to another machine if the EtcdMember of that name is missing or has another address", () => {
         const elsewhere = { ...balanced, etcdMembers: [etcdMember("c3", { peerAddress: "10.9.9.9" })] };
         assert.equal(nameCollisions(controllerHost("c3"), elsewhere, "c3").length, 2);
         assert.equal(nameCollisions(controllerHost("c3"), { ...balanced, etcdMembers: [] }, "c3").length, 1);

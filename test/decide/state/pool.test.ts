@@ -13,7 +13,7 @@ function member(name: string, { annotations = {}, ...change }: Partial<NodeObjec
 const CORDONED = { unschedulable: true, annotations: { [CORDON_ANNOTATION]: "operation-1" } };
 
 describe("a pool of workers", () => {
-    it("has away whoever is NotReady or was cordoned by us, and nobody of another pool", () => {
+    it("counts its own Nodes as unavailable if they are NotReady or cordoned by pulumi-mke", () => {
         const nodes = [
             member("w1"),
             member("w2", { ready: false }),
@@ -25,7 +25,7 @@ describe("a pool of workers", () => {
         assert.deepEqual(awayIn("web", nodes), ["w2", "w3"]);
     });
 
-    it("lets a node go that is away already, however many others are", () => {
+    it("does not limit a node that is already unavailable", () => {
         const nodes = [member("w1"), member("w2", { ready: false }), member("w3", CORDONED)];
         const most = (name: string): number => mostAway({ name: "web", maxUnavailable: 1 }, name, nodes);
         assert.deepEqual(["w1", "w2", "w3", "gone"].map(most), [1, Infinity, Infinity, Infinity]);
@@ -38,7 +38,7 @@ describe("a pool of workers", () => {
         [3, "100%", 3],
         [10, "29%", 2],
     ] as const) {
-        it(`of ${size} has ${most} away with ${part}`, () => {
+        it(`of ${size} allows ${most} unavailable with ${part}`, () => {
             // The first one is not marked yet.
             const nodes = Array.from({ length: size }, (_, i) => (i === 0 ? node("w0") : member(`w${i}`)));
             assert.equal(mostAway({ name: "web", maxUnavailable: part }, "w0", [...nodes, node("other")]), most);

@@ -93,7 +93,7 @@ describe("scenarios", () => {
         });
     }
 
-    it("takes a plain controller, which has no Node, for ready where its k0s is healthy", () => {
+    it("treats a controller without a Node as ready if its k0s is healthy", () => {
         const plain = controllerHost("c3", {
             status: answer("controller", false),
             units: { controller: unit(["k0s", "controller"]), worker: undefined },
@@ -102,7 +102,7 @@ describe("scenarios", () => {
         assert.equal(report.kind === "scenario" && report.scenario, 2);
     });
 
-    it("calls an active unit with a silent status passing: every start looks like that", () => {
+    it("treats an active service without a status as transient", () => {
         const starting = scenarioOf(
             { ...controllerHost("c3"), status: { state: "silent", reason: "" } },
             cluster(),

@@ -59,12 +59,12 @@ describe("the member at the node's address", () => {
         ],
     ];
     for (const [which, change] of theirs) {
-        it(`is somebody else's where it ${which}: nothing is removed`, () => {
+        it(`belongs to another node and is kept if it ${which}`, () => {
             assert.equal(refused(planRemove(begun(change))).topic, "ghost-member");
         });
     }
 
-    it("may be at another address, where it was never seen and has the node's name", () => {
+    it("blocks the removal if it has the node's name at another address and no ID is stored", () => {
         const elsewhere = facts(member("c3", { peerHosts: ["10.9.9.9"] }));
         const cluster = { ...elsewhere, etcdMembers: twoControllers.etcdMembers };
         assert.match(
@@ -89,13 +89,13 @@ describe("the member at the node's address", () => {
         });
     }
 
-    it("is the node's where it never started and came with a join of ours", () => {
+    it("belongs to the node if this resource's join added it and it never started", () => {
         const joining = { host: undefined, record: record("add", { baseline: ["f01", "f02"] }) };
         const cluster = { ...facts(unnamed), etcdMembers: twoControllers.etcdMembers };
         assert.equal(removed(begun({ ...joining, cluster })).member?.id, memberId("c3"));
     });
 
-    it("is not a join's to take back where it was there before that", () => {
+    it("is not rolled back if it predates the join", () => {
         const before = { record: record("add", { baseline: ["f01", "f02", "f03"] }) };
         const cluster = { ...facts(unnamed), etcdMembers: twoControllers.etcdMembers };
         for (const host of [undefined, controllerHost("c3")]) {
@@ -106,14 +106,14 @@ describe("the member at the node's address", () => {
         assert.equal(refused(planRemove(strange)).topic, "ghost-member");
     });
 
-    it("is neither gone on with nor taken back by an add where it has started and nothing proves it ours", () => {
+    it("is neither resumed nor rolled back if it has started and its ownership is unproven", () => {
         const joining = record("add", { baseline: ["f01", "f02"] });
         const situation = controller({ cluster: facts(), record: joining, state: { token: TOKEN } });
         assert.equal(refused(planAdd(situation)).topic, "member-on-wiped-host");
     });
 });
 
-describe("a record of ours on a host that shows another cluster's CA", () => {
+describe("an operation record on a host with another cluster's CA", () => {
     const ca = { pki: "sha256:other", kubelet: undefined, unreadable: false };
     const kubelet = { pki: undefined, kubelet: "sha256:other", unreadable: false };
     const operation = record("remove", { removing: "f03" });
@@ -124,7 +124,7 @@ describe("a record of ours on a host that shows another cluster's CA", () => {
         status: blankHost("c3").status,
     };
 
-    it("explains nothing there: neither a removal nor an add goes on", () => {
+    it("resumes neither a removal nor an add", () => {
         for (const host of [running, { ...stopped, runLockHeld: false }]) {
             assert.equal(refused(planRemove(leaving({ host, cluster: twoControllers }))).topic, "foreign-cluster");
             const add = { ...host, marker: marker("c3", "controller", { operation: record("add") }) };
@@ -132,7 +132,7 @@ describe("a record of ours on a host that shows another cluster's CA", () => {
         }
     });
 
-    it("explains nothing of a worker either", () => {
+    it("is ignored on a worker too", () => {
         const operation = record("add", { target: address("w1") });
         const host = workerHost("w1", { ca: kubelet, marker: marker("w1", "worker", { operation }) });
         assert.equal(refused(planRemove(worker({ host }))).topic, "foreign-cluster");
@@ -145,7 +145,7 @@ describe("a record of ours on a host that shows another cluster's CA", () => {
 });
 
 describe("the Node of a controller that is removed", () => {
-    it("is not taken for ours by its name alone", () => {
+    it("is not matched by name alone", () => {
         const another = node("c3", { machineId: "new", addresses: ["10.9.9.9"] });
         const nameless = node("c3", { machineId: "", addresses: ["10.9.9.9"] });
         for (const one of [another, nameless]) {

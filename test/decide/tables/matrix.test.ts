@@ -11,25 +11,25 @@ function found({ scenario, verdict, kind, operation }: DocumentCell): Cell {
 }
 
 describe("the scenario matrix", () => {
-    it("finds the 204 cells in the document: 22 for workers, 182 for controllers", () => {
+    it("finds the 204 published cells: 22 for workers, 182 for controllers", () => {
         assert.equal(document.filter((cell) => cell.kind === "worker").length, 22);
         assert.equal(document.filter((cell) => cell.kind === "controller").length, 182);
     });
 
-    it("names every verdict in the document, and no other", () => {
+    it("has exactly the published verdicts", () => {
         const named = new Set(document.flatMap(({ verdict }) => (verdict === undefined ? [] : [verdict])));
         assert.deepEqual([...named].sort(), [...VERDICTS].sort());
     });
 
     for (const cell of document) {
         const { scenario, verdict, kind, operation, words } = cell;
-        it(`says of scenario ${scenario} ${verdict ?? ""} ${kind} ${operation} what the document says`, () => {
+        it(`has the published text for scenario ${scenario} ${verdict ?? ""} ${kind} ${operation}`, () => {
             assert.equal(found(cell).words, words);
             assert.equal(MATRIX[scenario].title, cell.title);
             assert.equal(needsVerdict(scenario, kind), verdict !== undefined);
         });
 
-        it(`does in scenario ${scenario} ${verdict ?? ""} ${kind} ${operation} what its words say`, () => {
+        it(`plans the described steps for scenario ${scenario} ${verdict ?? ""} ${kind} ${operation}`, () => {
             const { action } = found(cell);
             assert.equal(action.kind === "fail", words.startsWith("report, fail"));
             if (action.kind === "remove") assertRemoval(words, action.steps, cell);
@@ -37,7 +37,7 @@ describe("the scenario matrix", () => {
         });
     }
 
-    it("answers as for VerdictUnknown where a verdict is needed and none is known", () => {
+    it("treats a missing required verdict as VerdictUnknown", () => {
         assert.equal(cellFor(2, undefined, "controller", "remove").action.kind, "fail");
     });
 });

@@ -50,7 +50,7 @@ const STATES: readonly State[] = SCENARIOS.flatMap((scenario) =>
 const title = ({ scenario, verdict, kind }: State): string => `scenario ${scenario} ${verdict ?? ""} ${kind}`;
 
 describe("the repair table", () => {
-    it("has a row for every state of the document: 11 for workers, 91 for controllers", () => {
+    it("has a row for every state of the node matrix: 11 for workers, 91 for controllers", () => {
         assert.equal(STATES.filter(({ kind }) => kind === "worker").length, 11);
         assert.equal(STATES.filter(({ kind }) => kind === "controller").length, 91);
         for (const { scenario, verdict, kind } of STATES) assert.ok(repairRowFor(scenario, verdict, kind).words !== "");
@@ -95,7 +95,7 @@ describe("the repair table", () => {
             if (expected !== undefined) assert.equal(add.kind === "add" && add.steps.kind, expected);
         });
 
-        it(`is what is done in ${title(state)}`, () => {
+        it(`matches the planned repair in ${title(state)}`, () => {
             const built = situationIn(state);
             assertIs(state, built.host, built.cluster);
             const { action } = repairFor(built);

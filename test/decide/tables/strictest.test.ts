@@ -49,7 +49,7 @@ describe("the most strict verdict", () => {
         assert.equal(strictest(["VerdictClean"], 0, "add"), "VerdictClean");
     });
 
-    it("calls by the same names what the document's words say", () => {
+    it("has outcomes that match the published text of each cell", () => {
         for (const { scenario, verdict, kind, operation, words } of readDocument()) {
             if (kind === "worker" || verdict === undefined) continue;
             const found = outcome(scenario, verdict, operation);

@@ -29,7 +29,7 @@ describe("a cluster that is to be changed", () => {
         await require_(cluster());
     });
 
-    it("is refused at once when something is broken that does not pass by itself, with the section of the runbook", async () => {
+    it("is refused immediately for a permanent problem, with its runbook section", async () => {
         const world = scene({ cluster: cluster({ members: [member("c1"), member("c2", { learner: true })] }) });
         await assert.rejects(requireStableCluster(world.operation, NO_ONE), (error: Error) => {
             assert.ok(error instanceof RefusedError);
@@ -46,7 +46,7 @@ describe("a cluster that is to be changed", () => {
         );
     });
 
-    it("is waited for while something passes by itself, and the end of the wait names it", async () => {
+    it("is awaited during a transient problem, which a timeout reports", async () => {
         await assert.rejects(require_(notReady(NOW)), (error: Error) => {
             assert.ok(error instanceof TimeoutError);
             assert.match(
@@ -64,7 +64,7 @@ describe("a cluster that is to be changed", () => {
         await requireStableCluster({ ...operation, inputs: { ...operation.inputs, preflight } }, NO_ONE);
     });
 
-    it("is fine once that has passed", async () => {
+    it("is accepted once a transient problem has cleared", async () => {
         const wobbling = notReady(NOW);
         let looks = 0;
         const nodes = async (): Promise<ClusterFacts["nodes"]> =>
@@ -80,7 +80,7 @@ describe("a cluster that is to be changed", () => {
     });
 });
 
-describe("nodes that other operations move", () => {
+describe("nodes that other operations are changing", () => {
     const held = (name: string, change: Partial<LeaseObject> = {}): LeaseObject => ({
         ...{ namespace: "kube-system", name, holder: "a/b/c/somebody/0a0a", durationSeconds: 60, uid: `uid-${name}` },
         ...{ labels: {}, annotations: {}, resourceVersion: "1" },
@@ -91,12 +91,12 @@ describe("nodes that other operations move", () => {
     const withLeases = (...leases: LeaseObject[]): SceneOptions => ({ kube: { leases: async () => leases } });
     const old = { renewTime: "2020-01-01T00:00:00.000000Z" };
 
-    it("do not count while their operation lives", async () => {
+    it("are exempt while their operation is running", async () => {
         await require_(notReady(1), NO_ONE, withLeases(held("pulumi-mke-node-w1")));
         await assert.rejects(require_(notReady(1), NO_ONE, withLeases(held("pulumi-mke-node-w2"))), RefusedError);
     });
 
-    it("do not count while their removal or rebuild waits for its turn in this process, and do again afterwards", async () => {
+    it("are exempt only while their removal or rebuild is queued in this process", async () => {
         const operation = within(scene({ cluster: notReady(1) }).operation, 0.2);
         await requireStableCluster(
             { ...operation, departures: () => ({ inFlight: ["w1"], declared: [], named: [] }) },
@@ -109,12 +109,12 @@ describe("nodes that other operations move", () => {
         );
     });
 
-    it("count again once their lock is given back", async () => {
+    it("are checked again once their lock is released", async () => {
         const released = withLeases(held("pulumi-mke-node-w1", { holder: "" }));
         await assert.rejects(require_(notReady(1), NO_ONE, released), RefusedError);
     });
 
-    it("are waited for where nobody can tell yet whether their operation lives", async () => {
+    it("are awaited until it is known whether their operation is still running", async () => {
         const waiting = require_(notReady(1), NO_ONE, withLeases(held("pulumi-mke-node-w1", old)));
         await assert.rejects(waiting, TimeoutError);
         let renewals = 0;
@@ -127,7 +127,7 @@ describe("nodes that other operations move", () => {
         assert.equal(renewals, 2);
     });
 
-    it("do not excuse anybody else", async () => {
+    it("do not exempt other nodes", async () => {
         const facts = cluster({
             nodes: [
                 node("c1"),
@@ -141,7 +141,7 @@ describe("nodes that other operations move", () => {
         });
     });
 
-    it("that are controllers are waited for, as is what etcd shows of them meanwhile", async () => {
+    it("are awaited, with their etcd members, if they are controllers", async () => {
         const facts = cluster({ members: [member("c1"), member("c2", { learner: true })] });
         const moving = withLeases(held("pulumi-mke-control-plane"));
         await assert.rejects(require_(facts, NO_ONE, moving), (error: Error) => {
@@ -177,23 +177,23 @@ describe("a cluster that was changed", () => {
         return world;
     };
 
-    it("has the members of before and the one that was added", async () => {
+    it("has its previous members plus the added one", async () => {
         assert.equal(await verify(joined(), { added: memberId("c3") }), "3 healthy members");
         await assert.rejects(verify(joined(), {}), /member f03 is unexpected/);
     });
 
-    it("has the members of before without the one that was removed", async () => {
+    it("has its previous members minus the removed one", async () => {
         assert.equal(await verify(left(), { removed: memberId("c3") }), "2 healthy members");
         await assert.rejects(verify(left(), {}), /member f03 is missing/);
     });
 
-    it("is not sound while a bystander is not", async () => {
+    it("fails verification while another node is unhealthy", async () => {
         const world = scene({ others: { isReady: async () => false } });
         world.etcd.members = world.etcd.members.slice(0, 2);
         await assert.rejects(verify(world, { removed: memberId("c3") }), /etcd member c2 .* is not healthy/);
     });
 
-    it("is not judged by the target's own Node", async () => {
+    it("is verified without the target's own Node", async () => {
         const world = left();
         world.kube.nodes = [node("c1"), node("c2"), node("c3", { ready: false })];
         await verify(world, { removed: memberId("c3") });

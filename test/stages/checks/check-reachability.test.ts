@@ -33,7 +33,7 @@ async function check(
     return { calls: world.calls, outcome, lines: notesOf(world) };
 }
 
-describe("the way to a new controller", () => {
+describe("connectivity of a new controller", () => {
     it("is tried from every controller, and from it to every port of each", async () => {
         const { calls, outcome } = await check({});
         assert.equal(outcome, "10 paths open");
@@ -49,7 +49,7 @@ describe("the way to a new controller", () => {
         );
     });
 
-    it("is not tried from a listed controller that is no member, whatever it would say", async () => {
+    it("is not tested from a listed controller that is not a member", async () => {
         const others = { c4: { reach: async () => "blocked" as const } };
         const { calls, outcome, lines } = await check({}, {}, ["c4"], others);
         assert.equal(outcome, "10 paths open");
@@ -57,7 +57,7 @@ describe("the way to a new controller", () => {
         assert.deepEqual(lines, []);
     });
 
-    it("is not tried from a listed controller that cannot be logged in to, which is told", async () => {
+    it("skips and reports a listed controller that rejects the login", async () => {
         const off = new ConnectionError({ stage: "connecting", host: "10.0.0.4", what: "no connection to port 22" });
         const { outcome, lines } = await check({}, {}, ["c4"], { c4: { probe: () => Promise.reject(off) } });
         assert.equal(outcome, "10 paths open");
@@ -66,7 +66,7 @@ describe("the way to a new controller", () => {
         ]);
     });
 
-    it("is not tried from a listed controller that does not answer in its time, and is refused for any other failure", async () => {
+    it("skips a listed controller that times out, but fails on any other error", async () => {
         const details = { stage: "probing the host", host: "10.0.0.4", what: "no answer" };
         const limits: number[] = [];
         const failing = (failure: Error): Partial<Host> => ({
@@ -87,7 +87,7 @@ describe("the way to a new controller", () => {
         assert.deepEqual(only(calls, "c1"), ["c1 reach 10.0.0.3:2380"]);
     });
 
-    it("goes to the ports of this cluster", async () => {
+    it("is tested on the cluster's configured ports", async () => {
         const { calls } = await check({}, { apiPort: 7443, config: { spec: { api: { k0sApiPort: 9999 } } } });
         assert.deepEqual(
             only(calls, "c3 reach 10.0.0.2"),
@@ -95,7 +95,7 @@ describe("the way to a new controller", () => {
         );
     });
 
-    it("also leads to the address in the join token, where that is none of the controllers'", async () => {
+    it("includes the join token's address if that is not a controller's", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com" } } };
         const { calls } = await check({}, { config });
         assert.deepEqual(only(calls, "c3 reach k8s.example.com"), ["c3 reach k8s.example.com:9443"]);
@@ -116,12 +116,12 @@ describe("the way to a new controller", () => {
         );
     });
 
-    it("does not lead to itself where it is a member already", async () => {
+    it("excludes the controller itself if it is already a member", async () => {
         const { calls } = await check({}, { cluster: cluster() });
         assert.deepEqual(only(calls, "c3 reach 10.0.0.3"), []);
     });
 
-    it("is open where nothing listens yet and the packet came back", async () => {
+    it("passes on a refused connection if nothing should listen yet", async () => {
         const { outcome } = await check({ "10.0.0.3:2380": "refused", "10.0.0.3:10250": "refused" });
         assert.equal(outcome, "10 paths open");
     });
@@ -134,11 +134,11 @@ describe("the way to a new controller", () => {
             return true;
         };
 
-    it("is closed where something should listen and does not", async () => {
+    it("fails if a port that should be open is closed", async () => {
         await assert.rejects(check({ "10.0.0.2:9443": "refused" }), refusal("10.0.0.3 → 10.0.0.2:9443 is refused"));
     });
 
-    it("is closed where a packet is dropped, and every such path is named", async () => {
+    it("fails on dropped packets, and lists every blocked path", async () => {
         const closed: Closed = { "10.0.0.3:2380": "blocked", "10.0.0.1:2380": "blocked" };
         await assert.rejects(
             check(closed),
@@ -151,14 +151,14 @@ describe("the way to a new controller", () => {
     });
 });
 
-describe("the way of a new worker", () => {
-    it("leads to the API server that its token will name, and nowhere else", async () => {
+describe("connectivity of a new worker", () => {
+    it("is tested only to the API server in its join token", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com", port: 7443 } } };
         assert.deepEqual((await check({}, { name: "w1", config })).calls, ["w1 reach k8s.example.com:7443"]);
         assert.deepEqual((await check({}, { name: "w1" })).calls, ["w1 reach 10.0.0.1:6443"]);
     });
 
-    it("is closed where nothing listens there", async () => {
+    it("fails if that API server does not listen", async () => {
         await assert.rejects(check({ "10.0.0.1:6443": "refused" }, { name: "w1" }), RefusedError);
     });
 });

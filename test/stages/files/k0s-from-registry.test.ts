@@ -102,7 +102,7 @@ describe("k0s from a registry", () => {
         }
     });
 
-    it("is read with login and authority from MkeConfig where that names the registry", async () => {
+    it("is fetched with MkeConfig's credentials and CA if MkeConfig names the registry", async () => {
         for (const objects of [mkeObjects(), mkeObjects(undefined, server.ca)]) {
             const made = world({}, "v1", onMke, objects);
             assert.match((await endOf(made, verifySource)) as string, /^sha256:/);
@@ -132,7 +132,7 @@ describe("k0s from a registry", () => {
             assert.ok(!said.includes(secret), secret);
     });
 
-    it("is verified before anything is changed: there, and for the host's architecture", async () => {
+    it("is verified to exist for the host's architecture before any change", async () => {
         await assert.rejects(verifySource(world(given(), "v2").operation), /404 manifest unknown/);
         const arm = world(given(), "v1", { hostFacts: blankHost("c3", { arch: "arm64" }) });
         await assert.rejects(
@@ -141,7 +141,7 @@ describe("k0s from a registry", () => {
         );
     });
 
-    it("is not asked for where the wanted version is on the host", async () => {
+    it("is not fetched if the host has the wanted version", async () => {
         const isAsked = async (made: Scene): Promise<boolean> => {
             await verifySource(made.operation).catch(() => undefined);
             return made.lines.length > 0;
@@ -159,7 +159,7 @@ describe("an address that the host will download from", () => {
     const download = (answer: "open" | "blocked", downloadUrl: string): Scene =>
         scene({ inputs: { k0s: { installPath: PATH, downloadUrl } }, target: { reach: async () => answer } });
 
-    it("is tried from the host, and told of where it cannot be reached", async () => {
+    it("is tested from the host, and reported if unreachable", async () => {
         const open = download("open", "https://example.com/k0s");
         assert.equal(await endOf(open, verifySource), "example.com:443 is open");
         assert.deepEqual(only(open.calls, "c3 reach"), ["c3 reach example.com:443"]);

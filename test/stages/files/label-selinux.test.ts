@@ -30,20 +30,20 @@ describe("the SELinux rules", () => {
         );
     });
 
-    it("let systemd start a program that lies elsewhere", () => {
+    it("let systemd start a binary outside the standard directories", () => {
         const rules = selinuxRules({ dataDir: "/var/lib/k0s", k0sPath: "/opt/k0s/k0s" });
         assert.deepEqual(rules.at(-1), { type: "bin_t", pattern: "/opt/k0s/k0s" });
     });
 });
 
 describe("labelling for SELinux", () => {
-    it("does nothing, and says so, where there is none", async () => {
+    it("is skipped with a message on a host without SELinux", async () => {
         const given = scene();
         assert.deepEqual(await endOf(given, labelSelinux), nothingToDo("the host has no SELinux"));
         assert.deepEqual(given.calls, []);
     });
 
-    it("adds the rules that are missing, noted before, and adds none the second time", async () => {
+    it("records and adds the missing rules only once", async () => {
         const given = world();
         given.material.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
         assert.equal(await endOf(given, labelSelinux), "enforcing, 5 rules added");
@@ -56,7 +56,7 @@ describe("labelling for SELinux", () => {
         assert.equal(given.material.rules.length, 6);
     });
 
-    it("refuses where the host labels the same paths otherwise", async () => {
+    it("refuses if the host has conflicting rules", async () => {
         const given = world();
         given.material.rules.push({ type: "etc_t", pattern: "/etc/cni/.*" });
         await assert.rejects(labelSelinux(given.operation), (error: Error) => {
@@ -67,7 +67,7 @@ describe("labelling for SELinux", () => {
         assert.deepEqual(only(given.calls, "c3 material label"), []);
     });
 
-    it("is taken back by the removal, less what was there before us or is gone", async () => {
+    it("is reverted by a removal, except for rules that existed before or are already gone", async () => {
         const given = world();
         given.material.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
         await labelSelinux(given.operation);

@@ -56,7 +56,7 @@ describe("the program's files", () => {
         assert.doesNotMatch(lines.join("\n"), /k3y/);
     });
 
-    it("are not read again where size and time say that they are as we left them", async () => {
+    it("are not reread if their size and modification time are unchanged", async () => {
         const { operation, calls } = worker(
             { [PATH]: file("a", { mode: "0644" }) },
             onHostWith({ [PATH]: `${sum("a")} 1 5` }, { [PATH]: sum("a") }),
@@ -67,7 +67,7 @@ describe("the program's files", () => {
         assert.deepEqual(only(calls, "w1 material own"), [`w1 material own ${PATH} 644 root:root`]);
     });
 
-    it("are named where their source is not there, before anything is written", async () => {
+    it("are reported before any write if their source is missing", async () => {
         const { content: _, ...lost } = file("", { source: "/nowhere/key" });
         const { operation, calls } = worker({ [PATH]: lost });
         await assert.rejects(checkFiles(operation), {
@@ -77,7 +77,7 @@ describe("the program's files", () => {
         assert.deepEqual(only(calls, "w1 write"), []);
     });
 
-    it("are refused where the host has another one that is not ours, with nothing changed", async () => {
+    it("are refused before any change if they would overwrite an unmanaged file", async () => {
         const { operation, calls, files } = worker({ [PATH]: file("ours"), "/opt/same": file("same") });
         files.set(PATH, "theirs");
         files.set("/opt/same", "same");
@@ -88,7 +88,7 @@ describe("the program's files", () => {
         assert.deepEqual(only(calls, "w1 write"), []);
     });
 
-    it("replace what we wrote before, whoever changed it since", async () => {
+    it("overwrite managed files that were modified externally", async () => {
         const { operation, files } = worker(
             { [PATH]: file("new") },
             onHostWith({ [PATH]: `${sum("old")} 3 5` }, { [PATH]: "changed" }),
@@ -106,7 +106,7 @@ describe("the program's files", () => {
         await assert.rejects(putFiles(worker(wanted).operation), /the host has no user kube-apiserver/);
     });
 
-    it("go when the program names them no longer, with directories that were made for them", async () => {
+    it("are deleted, with the directories created for them, once the program drops them", async () => {
         const { operation, calls, files } = worker({}, onHostWith({ [PATH]: `${sum("a")} 1 5` }, { [PATH]: sum("a") }));
         files.set(PATH, "a");
         // That one was there before us.

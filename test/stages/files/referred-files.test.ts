@@ -33,7 +33,7 @@ describe("the files that a controller's configuration refers to", () => {
         assert.deepEqual(found, expected);
     });
 
-    it("are not what the components write, what k0s makes, or a path that is no file", async () => {
+    it("exclude outputs, files that k0s generates, and paths that are not files", async () => {
         const extraArgs = {
             "audit-log-path": "/var/log/audit.log",
             "client-ca-file": "/var/lib/k0s/pki/ca.crt",
@@ -44,7 +44,7 @@ describe("the files that a controller's configuration refers to", () => {
         assert.deepEqual(await filesOf({}, {}), []);
     });
 
-    it("end where files name each other", async () => {
+    it("are resolved despite circular references", async () => {
         const naming = (path: string): string => `kind: AdmissionConfiguration\nplugins:\n- name: A\n  path: ${path}\n`;
         const files = { "/etc/a.yaml": naming("b.yaml"), "/etc/b.yaml": naming("a.yaml") };
         const spec = { api: { extraArgs: { "admission-control-config-file": "/etc/a.yaml" } } };

@@ -31,7 +31,7 @@ describe("staging k0s", () => {
     before(() => writeFileSync(localPath, "program"));
     after(() => folder.remove());
 
-    it("does nothing where the wanted version is there already, whatever the source", async () => {
+    it("does nothing if the wanted version is installed, whatever the source", async () => {
         const there = world({ localPath, downloadUrl: URL });
         there.files.set(PATH, HELPER_VERSION);
         assert.deepEqual(await stage(there), nothingToDo(`${HELPER_VERSION} is already installed`));
@@ -63,7 +63,7 @@ describe("staging k0s", () => {
         assert.deepEqual(ways(local), [`c3 putExecutable ${PATH} 7 cafe`]);
     });
 
-    it("lets the host download it before it asks the helper", async () => {
+    it("prefers a download to a copy from the helper", async () => {
         const download = world({ downloadUrl: URL, sha256: "cafe" });
         assert.equal(await stage(download), `${HELPER_VERSION} downloaded`);
         assert.deepEqual(ways(download), [`c3 downloadExecutable ${URL} ${PATH} cafe`]);
@@ -88,19 +88,19 @@ describe("staging k0s", () => {
         assert.equal(used, "http://proxy.example:3128");
     });
 
-    it("copies the helper's own program otherwise, with its size and checksum", async () => {
+    it("falls back to the helper's binary, with its size and checksum", async () => {
         const copy = world({});
         await stage(copy);
         assert.deepEqual(ways(copy), [`c1 sha256 ${PATH}`, `c1 openFile ${PATH}`, `c3 putExecutable ${PATH} 3 ab12`]);
     });
 
-    it("remembers that the program is ours", async () => {
+    it("records that pulumi-mke installed the binary", async () => {
         const copy = world({});
         await stage(copy);
         assert.equal(copy.operation.progress.installedBinary, true);
     });
 
-    it("borrows no program of another architecture", async () => {
+    it("refuses to copy a binary of another architecture", async () => {
         const arm = world({}, { hostFacts: blankHost("c3", { arch: "arm64" }) });
         await assert.rejects(stage(arm), (error: Error) => {
             assert.ok(error instanceof RefusedError);
@@ -123,7 +123,7 @@ describe("staging k0s", () => {
         ["v1.30.0+k0s.0", /k0s is v1\.30\.0\+k0s\.0, wanted v1\.35\.4\+k0s\.0/],
         [undefined, /k0s is not a working k0s binary, wanted v1\.35\.4\+k0s\.0/],
     ] as const) {
-        it(`fails when what arrived is ${found ?? "no k0s"}, and knows that it is ours to take away`, async () => {
+        it(`fails if the transferred file is ${found ?? "no k0s"}, and records it for cleanup`, async () => {
             const wrong = world({ version: "v1.35.4+k0s.0" }, { target: { k0sVersion: async () => found } });
             await assert.rejects(
                 stage(wrong),

@@ -51,7 +51,7 @@ const marked = (put: Partial<PutOnHost>): SceneOptions => {
 };
 
 describe("the files a joining controller needs", () => {
-    it("are not even looked for where etcd's data lie in a directory that only the host's own k0s.yaml names", async () => {
+    it("are not checked if old etcd data is in a directory that only the host's k0s.yaml specifies", async () => {
         const { data } = blankHost("c3");
         const hostFacts = blankHost("c3", { data: { ...data, etcdDirectories: ["/srv/etcd"] } });
         const given = world({ hostFacts, begunBefore: true });
@@ -63,7 +63,7 @@ describe("the files a joining controller needs", () => {
         );
     });
 
-    it("are not taken from another controller where the program has them itself", async () => {
+    it("are not copied from another controller if `files` provides them", async () => {
         const file = { content: "mine", mode: "0600", owner: "root", group: "root" };
         const given = world({ inputs: { files: { [POLICY]: file } } });
         assert.deepEqual(pathsOf(await plan(given)), [ENCRYPTION]);
@@ -112,7 +112,7 @@ describe("the files a joining controller needs", () => {
         assert.equal(given.material.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");
     });
 
-    it("are left untouched where they are there already, alike", async () => {
+    it("are left untouched if identical files exist", async () => {
         const given = world();
         given.files.set(POLICY, "rules: []").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/x", "");
         const planned = await plan(given);
@@ -124,7 +124,7 @@ describe("the files a joining controller needs", () => {
         assert.deepEqual(only(given.calls, "c3 write"), []);
     });
 
-    it("also are those that these files name", async () => {
+    it("include indirectly referenced files", async () => {
         const admission = "/etc/k0s/admission.yaml";
         const given = world({ config: withArgs({ "admission-control-config-file": admission }) });
         given.helperFiles
@@ -135,7 +135,7 @@ describe("the files a joining controller needs", () => {
         await refused(given, /\/etc\/k0s\/limits\.yaml \(\/etc\/k0s\/admission\.yaml\)/);
     });
 
-    it("stop the join where they are on neither side, by name and reference", async () => {
+    it("block the join if neither host has them, reporting path and setting", async () => {
         const given = world();
         given.helperFiles.delete(POLICY);
         await refused(
@@ -152,7 +152,7 @@ describe("the files a joining controller needs", () => {
         assert.deepEqual(pathsOf(await plan(given)), [POLICY, ENCRYPTION]);
     });
 
-    it("are refused where the target has others of that name, unless the program names them for it", async () => {
+    it("are refused if the target has different content, unless its own k0sConfig refers to them", async () => {
         const given = world();
         given.files.set(POLICY, "of somebody");
         await refused(
@@ -165,7 +165,7 @@ describe("the files a joining controller needs", () => {
         assert.deepEqual(pathsOf(await plan(chosen)), [ENCRYPTION]);
     });
 
-    it("are written again where our interrupted run left them differently, and get their owners where it left them alike", async () => {
+    it("are rewritten after an interrupted run if they differ, and otherwise only get their owners", async () => {
         const given = world(marked({ files: [POLICY, ENCRYPTION], directories: ["/etc/k0s"] }));
         given.files.set(POLICY, "half").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/x", "");
         const planned = await plan(given);
@@ -186,7 +186,7 @@ describe("the files a joining controller needs", () => {
         );
     });
 
-    it("are refused where an owner is neither there nor made by k0s", async () => {
+    it("are refused if an owner neither exists nor is created by k0s", async () => {
         const given = world();
         given.helperMaterial.owners.set(POLICY, { mode: 0o600, user: "auditor", group: "auditors" });
         await refused(given, /has no user auditor, no group auditors, which must own \/etc\/k0s\/audit-policy\.yaml/);
@@ -194,7 +194,7 @@ describe("the files a joining controller needs", () => {
         assert.deepEqual(pathsOf(await plan(given)), [POLICY, ENCRYPTION]);
     });
 
-    it("go on with a log that an earlier node left, whose user is gone", async () => {
+    it("reuse an earlier node's log whose owner no longer exists", async () => {
         const given = world();
         given.files.set("/var/log/k0s/audit/audit.log", "old");
         given.material.owners
@@ -217,7 +217,7 @@ describe("the files a joining controller needs", () => {
         await refused(given, /\/var\/lib\/k0s\/pki\/ca\.crt \(spec\.api\.extraArgs\.client-ca-file\)/);
     });
 
-    it("that an argument of another kind names are made by the program, if their directory is there", async () => {
+    it("are assumed to be outputs if their purpose is unknown and their directory exists", async () => {
         const given = world({ config: withArgs({ profiling: "/srv/profiles/x" }) });
         assert.deepEqual((await plan(given)).directories, []);
         given.helperMaterial.owners.set("/srv", { kind: "directory" });

@@ -14,7 +14,7 @@ const helperConfig = {
 };
 
 describe("a controller's configuration", () => {
-    it("is the helper's with the joiner's addresses, and the program's over it, for root alone", async () => {
+    it("merges the helper's, the joiner's addresses and k0sConfig, and is readable only by root", async () => {
         const k0sConfig = { spec: { telemetry: { enabled: false } } };
         const world = scene({ config: helperConfig, inputs: { k0sConfig } });
         const { calls, files } = world;

@@ -47,7 +47,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
     const take = (given: Scene, moment = BEFORE): Promise<unknown> =>
         backUpToDirectory(given.operation, moment, directory, Deadline.afterSeconds(600));
 
-    it("is encrypted so that age opens it, for its owner alone, under the time, the node and the operation", async () => {
+    it("is encrypted for age, readable only by its owner, and named by time, node and operation", async () => {
         const given = world({ passphrase: PASSPHRASE });
         await take(given);
         const [name = "", ...others] = readdirSync(directory);
@@ -60,7 +60,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         assert.ok(decrypted.equals(content));
     });
 
-    it("is told with brackets where the helper that keeps it has an IPv6 address", async () => {
+    it("is logged with brackets around the helper's IPv6 address", async () => {
         const { operation } = world({});
         const helper = { ...operation.cluster.helper, address: "fd00::11" };
         const onIpv6 = { ...operation, cluster: { ...operation.cluster, helper } };
@@ -68,7 +68,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         assert.equal(told, `[fd00::11]:${OUTGOING} (0.2 MiB)`);
     });
 
-    it("shows the passphrase to nobody, and is nowhere unencrypted on this machine", async () => {
+    it("never exposes the passphrase or writes unencrypted data locally", async () => {
         const planted = Buffer.from("planted: the cluster's private key");
         const sha256 = createHash("sha256").update(planted).digest("hex");
         const given = world({ passphrase: PASSPHRASE });
@@ -88,7 +88,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         }
     });
 
-    it("is plain where the program says so, and its second one has the name that mkectl gives it", async () => {
+    it("is unencrypted on request, and the second backup is named as by mkectl", async () => {
         await take(world({ unencrypted: true }), { when: "after", change: "remove" });
         const [name = ""] = readdirSync(directory);
         assert.match(name, /^post_\d{8}T\d{6}Z-c3-remove\.tar\.gz$/);
@@ -110,7 +110,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         ["encrypted", { passphrase: PASSPHRASE }],
         ["plain", { unencrypted: true }],
     ] as const) {
-        it(`is no file at all, ${protection}, unless every byte arrived as it was sent`, async () => {
+        it(`leaves no file, ${protection}, unless the transfer is complete and intact`, async () => {
             const changed = Buffer.from(content);
             changed[1000] = 1 + (changed[1000] ?? 0);
             const wrong = take(world(backup, () => Readable.from([changed])));
@@ -126,7 +126,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         });
     }
 
-    it("is refused before anything is asked of the helper where the directory cannot be", async () => {
+    it("is refused before contacting the helper if the directory cannot be created", async () => {
         mkdirSync(join(folder.path, "new"), { recursive: true });
         rmSync(directory, { recursive: true, force: true });
         writeFileSync(directory, "a file");

@@ -30,7 +30,7 @@ function left(options: SceneOptions = {}): Scene {
 }
 
 describe("the EtcdMember of a member that left", () => {
-    it("is deleted once k0s says that it left", async () => {
+    it("is deleted once k0s marks it as left", async () => {
         let looks = 0;
         const world = left({
             kube: { etcdMembers: async () => [etcdMember("c3", { joined: (looks += 1) < 3 ? "True" : "False" })] },
@@ -40,7 +40,7 @@ describe("the EtcdMember of a member that left", () => {
         assert.deepEqual(deletions(world), [DELETED]);
     });
 
-    it("is changed, so that k0s looks at it now, where k0s has not said so yet, whatever comes of that", async () => {
+    it("is patched on a best-effort basis to make k0s reconcile it, if not yet marked as left", async () => {
         const asked: unknown[] = [];
         const mark = (joined: "True" | "False", refusal?: Error): Scene => {
             const world: Scene = left({
@@ -65,7 +65,7 @@ describe("the EtcdMember of a member that left", () => {
         }
     });
 
-    it("is deleted in the end although k0s never says so, with a warning", async () => {
+    it("is eventually deleted with a warning if k0s never marks it", async () => {
         const world = left();
         assert.equal(warningOf(await remove(world)), "warning: c3 deleted; k0s never marked it as left");
         assert.deepEqual(deletions(world), [DELETED]);
@@ -97,7 +97,7 @@ describe("the EtcdMember of a member that left", () => {
         assert.deepEqual(deletions(world), []);
     });
 
-    it("is known by its UID: another object of that name is not waited for", async () => {
+    it("is identified by UID, so another object of the same name is not awaited", async () => {
         const world = left();
         world.kube.etcdMembers = [etcdMember("c3", { uid: "of a new member" })];
         assert.equal(await remove(world), "c3 deleted");

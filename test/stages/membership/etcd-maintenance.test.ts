@@ -35,7 +35,7 @@ function world(): Scene {
 const install = (given: Scene): Promise<unknown> => endOf(given, installEtcdMaintenance);
 
 describe("the etcd maintenance service", () => {
-    it("is absent where the helper has none, or no unit of it", async () => {
+    it("is skipped if the helper lacks its binary or unit", async () => {
         const none = scene();
         await installEtcdMaintenance(none.operation);
         none.helperFiles.set(ETCD_MAINTENANCE, "program");
@@ -43,7 +43,7 @@ describe("the etcd maintenance service", () => {
         assert.deepEqual([...none.lines, ...only(none.calls, "c3")], []);
     });
 
-    it("is installed with what its unit names, but nothing of k0s's, and started", async () => {
+    it("is installed and started with the files that its unit refers to, except those of k0s", async () => {
         const given = world();
         assert.equal(await install(given), `${NAME} from 10.0.0.1`);
         assert.deepEqual(
@@ -63,7 +63,7 @@ describe("the etcd maintenance service", () => {
         );
     });
 
-    it("stays as the host has it, and is not ours to remove then", async () => {
+    it("is left unchanged and unmanaged if the host already has it", async () => {
         const given = world();
         given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE, "its own");
         await install(given);

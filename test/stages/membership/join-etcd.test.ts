@@ -27,19 +27,19 @@ const lastSeen = (what: string) => (error: Error) => {
 };
 
 describe("waiting for a voter", () => {
-    it("answers the ID of the named voter at the new node's address", async () => {
+    it("returns the ID of the started voter at the new node's address", async () => {
         assert.equal(await wait(joining({})), memberId("c3"));
     });
 
-    it("is not over with a member that has no name", async () => {
+    it("does not accept an unstarted member", async () => {
         await assert.rejects(wait(joining({ name: "" })), lastSeen("member f03 was added and never started"));
     });
 
-    it("is not over with a learner", async () => {
+    it("does not accept a learner", async () => {
         await assert.rejects(wait(joining({ learner: true })), lastSeen("member f03 is a learner"));
     });
 
-    it("notes which member joins as soon as it is seen, and no other", async () => {
+    it("records only the joining member, as soon as it appears", async () => {
         for (const [joiner, noted] of [
             [{ name: "" }, memberId("c3")],
             [{ peerUrls: ["https://10.0.0.33:2380"] }, undefined],
@@ -50,7 +50,7 @@ describe("waiting for a voter", () => {
         }
     });
 
-    it("is not over with a voter of that name at another address", async () => {
+    it("does not accept a voter of the same name at another address", async () => {
         const elsewhere = joining({ peerUrls: ["https://10.0.0.33:2380"] });
         await assert.rejects(wait(elsewhere), lastSeen("no member at its address yet"));
     });
@@ -60,7 +60,7 @@ describe("waiting for a voter", () => {
         await assert.rejects(wait(joining({}), 0, known), lastSeen("no member at its address yet"));
     });
 
-    it("finds the address in brackets", async () => {
+    it("matches a bracketed IPv6 address", async () => {
         const world = joining({ peerUrls: ["https://[2001:db8::3]:2380"] });
         const operation = { ...world.operation, peerAddress: "2001:db8::3" };
         assert.equal(await wait({ ...world, operation }), memberId("c3"));
@@ -89,7 +89,7 @@ describe("a join that cannot succeed", () => {
         "whose service was restarted twice": { active: "activating", sub: "auto-restart", restarts: 2 },
     };
     for (const [which, state] of Object.entries(states)) {
-        it(`${which} ends at once, with the journal`, async () => {
+        it(`${which} fails immediately, with the journal`, async () => {
             const world = joining({ name: "" }, { target: { serviceState: async () => state, journal } });
             await assert.rejects(wait(world, 60), (error: Error) => {
                 assert.ok(error instanceof CommandError && !error.retryable);

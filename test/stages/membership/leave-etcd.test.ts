@@ -49,7 +49,7 @@ const calls = {
 
 for (const [name, act] of Object.entries(calls)) {
     describe(`a ${name}`, () => {
-        it("changes nothing when the members are not those of the decision any more", async () => {
+        it("changes nothing if the members have changed since the plan", async () => {
             const world = scene();
             somebodyJoined(world);
             await assert.rejects(act(world), (error: Error) => {
@@ -70,13 +70,13 @@ for (const [name, act] of Object.entries(calls)) {
 }
 
 describe("leaving by spec", () => {
-    it("has ended when etcd does not list the member any more", async () => {
+    it("completes once etcd no longer lists the member", async () => {
         const world = obeying();
         assert.equal(await endOf(world, (operation) => leaveBySpec(operation, c3, object)), "member f03 left");
         assert.deepEqual(writes(world), [PATCHED]);
     });
 
-    it("says on the object which member was asked to leave by which operation", async () => {
+    it("annotates the EtcdMember with the member ID and the operation", async () => {
         const world = scene({ etcd: { removeMember: async () => "not-found" } });
         await assert.rejects(leaveBySpec(within(world.operation, 0), c3, object), TimeoutError);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
@@ -84,7 +84,7 @@ describe("leaving by spec", () => {
         assert.deepEqual(annotations, { "pulumi-mke/leave-member-id": "f03", "pulumi-mke/operation": "operation-1" });
     });
 
-    it("is finished by ID when k0s took it back", async () => {
+    it("falls back to removal by ID if k0s revokes the leave", async () => {
         const revoking: SceneOptions = { kube: { patchEtcdMember: async () => undefined } };
         const world = scene(revoking);
         const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object));
@@ -93,20 +93,20 @@ describe("leaving by spec", () => {
         assert.deepEqual(without(world, memberId("c3")), world.etcd.members);
     });
 
-    it("is finished by ID when nothing comes of it", async () => {
+    it("falls back to removal by ID if the leave is stuck", async () => {
         const world = scene();
         const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
         assert.deepEqual(writes(world), [PATCHED, REMOVED]);
     });
 
-    it("has not ended because the object is gone, which proves nothing", async () => {
+    it("does not treat a deleted EtcdMember as proof of the leave", async () => {
         const world: Scene = scene({ kube: { patchEtcdMember: async () => void (world.kube.etcdMembers = []) } });
         const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
-    it("goes by the member ID of the object: an older object of that name was not revoked", async () => {
+    it("does not mistake an older EtcdMember of the same name for a revoked leave", async () => {
         const older = etcdMember("c3", { memberId: 0xbadn });
         const world: Scene = scene({ kube: { patchEtcdMember: async () => undefined } });
         world.kube.etcdMembers = [older];
@@ -114,7 +114,7 @@ describe("leaving by spec", () => {
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
-    it("removes nothing by ID when somebody joined meanwhile", async () => {
+    it("does not remove by ID if another member has joined meanwhile", async () => {
         const world: Scene = scene({ kube: { patchEtcdMember: async () => somebodyJoined(world) } });
         await assert.rejects(leaveBySpec(within(world.operation, 0.02), c3, object), RefusedError);
         assert.deepEqual(writes(world), [PATCHED]);
@@ -128,13 +128,13 @@ describe("leaving by spec", () => {
 });
 
 describe("leaving by ID", () => {
-    it("says on the object whose removal it is, and takes the member out of etcd before k0s hears of it", async () => {
+    it("annotates the EtcdMember, and removes the member before setting spec.leave", async () => {
         const world = scene();
         assert.equal(await endOf(world, (operation) => leaveById(operation, c3, object)), "member f03 removed by ID");
         assert.deepEqual(writes(world), [ANNOTATED, REMOVED, PATCHED]);
     });
 
-    it("leaves behind, where it is killed in between, whose removal it was", async () => {
+    it("leaves its annotation if it is killed partway", async () => {
         const world: Scene = scene({ etcd: { removeMember: () => Promise.reject(new Error("killed")) } });
         await assert.rejects(leaveById(world.operation, c3, object), /killed/);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
@@ -142,7 +142,7 @@ describe("leaving by ID", () => {
         assert.deepEqual(annotations, { "pulumi-mke/leave-member-id": "f03", "pulumi-mke/operation": "operation-1" });
     });
 
-    it("asks no object that does not exist", async () => {
+    it("does not patch a missing EtcdMember", async () => {
         const world = scene();
         await leaveById(world.operation, c3, undefined);
         assert.deepEqual(writes(world), [REMOVED]);
@@ -150,7 +150,7 @@ describe("leaving by ID", () => {
 
     const passing = new ApiError({ stage: "asking", what: "unhealthy cluster", code: 500, retryable: true });
 
-    it("tries again while etcd says `not now`, and never believes less than the list", async () => {
+    it("retries transient etcd errors, and trusts only the member list", async () => {
         let tries = 0;
         const world: Scene = scene({
             etcd: {
@@ -166,7 +166,7 @@ describe("leaving by ID", () => {
         assert.equal(tries, 3);
     });
 
-    it("asks etcd again only while it holds the lock and the members are those of the decision", async () => {
+    it("retries only while the lock is held and the members are unchanged", async () => {
         for (const [change, failure] of [
             [(world: Scene) => world.loseLock(), LockError],
             [somebodyJoined, RefusedError],
@@ -184,7 +184,7 @@ describe("leaving by ID", () => {
         }
     });
 
-    it("believes the list where the answer to a removal that was done got lost", async () => {
+    it("trusts the member list if the response to a successful removal is lost", async () => {
         const world: Scene = scene({
             etcd: {
                 removeMember: async () => {
@@ -197,7 +197,7 @@ describe("leaving by ID", () => {
         assert.deepEqual(writes(world), [ANNOTATED, REMOVED, PATCHED]);
     });
 
-    it("asks nobody's k0s to leave once the lock is lost: the host may have joined again meanwhile", async () => {
+    it("does not set spec.leave after losing the lock, because the host may have rejoined", async () => {
         const world: Scene = scene({
             kube: {
                 patchEtcdMember: async (_name, _uid, { leave }) => {
@@ -211,7 +211,7 @@ describe("leaving by ID", () => {
         assert.deepEqual(writes(world), [ANNOTATED, REMOVED, PATCHED]);
     });
 
-    it("tells k0s once the API answers again", async () => {
+    it("sets spec.leave once the API responds again", async () => {
         let tries = 0;
         const world = scene({
             kube: {
@@ -260,7 +260,7 @@ describe("the proof that a member left", () => {
         });
     });
 
-    it("goes by the ID alone, and not by name or address", async () => {
+    it("matches only by ID, not by name or address", async () => {
         await proveLeft(scene().operation, 0xbadn);
     });
 });
@@ -275,7 +275,7 @@ describe("moving etcd leadership", () => {
         }
     };
 
-    it("does nothing where the target does not lead", async () => {
+    it("does nothing if the target is not the leader", async () => {
         const world = scene();
         assert.deepEqual(await move(world), nothingToDo("the target is not the leader"));
         assert.deepEqual(world.calls, ["etcd status"]);
@@ -283,7 +283,7 @@ describe("moving etcd leadership", () => {
 
     const leading = cluster({ leaderId: memberId("c3") });
 
-    it("is asked of the leader itself, in favour of the helper, and closes its connection", async () => {
+    it("asks the leader to transfer to the helper, and closes the connection", async () => {
         const world = scene({ cluster: leading });
         assert.equal(await move(world), "10.0.0.1 leads now");
         assert.deepEqual(world.calls, ["etcd status", "etcd of c3 moveLeader f01", "etcd of c3 close", "etcd status"]);
@@ -296,7 +296,7 @@ describe("moving etcd leadership", () => {
         assert.equal(world.calls.at(-1), "etcd of c3 close");
     });
 
-    it("is not over while the target leads, nor while nobody does", async () => {
+    it("keeps waiting while the target is leader or etcd has no leader", async () => {
         const enough = new Error("looked for long enough");
         for (const leaderId of [memberId("c3"), undefined]) {
             let looks = 0;

@@ -80,7 +80,7 @@ describe("the new controller's own API server", () => {
         );
     });
 
-    it("is closed in the end, whatever came of it", async () => {
+    it("has its client closed whatever the outcome", async () => {
         let closed = 0;
         const close = (): void => void (closed += 1);
         await wait(joined({ kube: { close } }));
@@ -95,7 +95,7 @@ describe("waiting for the EtcdMember", () => {
     const wait = (world: Scene): Promise<unknown> =>
         endOf(world, (operation) => waitForEtcdMemberObject(operation, id), 0);
 
-    it("ends when k0s says of this member ID that it joined", async () => {
+    it("completes once k0s reports this member ID as joined", async () => {
         assert.equal(await wait(scene()), "c3");
     });
 

@@ -47,7 +47,7 @@ describe("updating MkeConfig", () => {
         assert.equal(only(world.calls, "mke patchConfig").length, 2);
     });
 
-    it("decides anew on what somebody else wrote meanwhile", async () => {
+    it("recomputes the patch after a concurrent write", async () => {
         const theirs = { role: "worker", ssh: { address: "10.0.0.9" } };
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OWN, OTHER] }) };
         const own = fakeMke([], objects);
@@ -62,7 +62,7 @@ describe("updating MkeConfig", () => {
         assert.deepEqual(objects.config?.hosts, [theirs, OTHER]);
     });
 
-    it("waits while the webhook is away, and ends with what was last seen", async () => {
+    it("waits while the webhook is unavailable, and reports the last error on a timeout", async () => {
         let away = 2;
         const failure = new ApiError({ stage: "asking", what: "failed calling webhook", code: 500, retryable: true });
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
@@ -84,7 +84,7 @@ describe("updating MkeConfig", () => {
         );
     });
 
-    it("writes nothing once the lock is lost: a stale entry would have MKE set a host up, or forget one", async () => {
+    it("writes nothing after losing the lock", async () => {
         const world: MkeScene = mkeScene(
             { config: mkeConfig({ hosts: [OTHER] }) },
             {
@@ -98,7 +98,7 @@ describe("updating MkeConfig", () => {
         assert.equal(only(world.calls, "mke patchConfig").length, 1);
     });
 
-    it("fails at once with what a webhook says no to", async () => {
+    it("fails immediately with the webhook's rejection", async () => {
         const denied = new ApiError({ stage: "asking", what: "denied the request: too many", code: 403 });
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         const world = mkeScene(objects, { patchConfig: () => Promise.reject(denied) });
@@ -133,7 +133,7 @@ describe("waiting for the MkeRelease", () => {
         state: "Ready=False webhook away",
     });
 
-    it("outlasts its disruption", async () => {
+    it("waits until it is Ready again", async () => {
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         let looks = 0;
         const world = mkeScene(objects, { releases: async () => [release((looks += 1) > 2)] });
@@ -141,7 +141,7 @@ describe("waiting for the MkeRelease", () => {
         assert.equal(looks, 3);
     });
 
-    it("ends with what the release says", async () => {
+    it("reports the release's status on a timeout", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [OTHER] }), releases: [release(false)] });
         await assert.rejects(
             waitForRelease(within(world.operation, 0.02), addHost),
@@ -149,7 +149,7 @@ describe("waiting for the MkeRelease", () => {
         );
     });
 
-    it("waits for none that cannot be told, and for none where nothing is to be written", async () => {
+    it("is skipped if no release matches or there is nothing to write", async () => {
         const unknown = mkeScene({ config: mkeConfig({ hosts: [OTHER], version: "v9" }), releases: [release(false)] });
         assert.equal(
             await endOf(unknown, (operation) => waitForRelease(operation, addHost)),
@@ -164,12 +164,12 @@ describe("waiting for the MkeRelease", () => {
 });
 
 describe("MKE's add-ons", () => {
-    it("are at rest at once where the operator says that it looked", async () => {
+    it("count as stable immediately if the operator has observed the change", async () => {
         const world = mkeScene({ config: mkeConfig({ observedGeneration: 1 }), workloads: [workload("a")] });
         assert.equal(await endOf(world, waitForAddons), "1 workload stable");
     });
 
-    it("must stay at rest for a while where nothing says so", async () => {
+    it("must stay stable for a while if the operator reports nothing", async () => {
         const objects: MkeObjects = { config: mkeConfig(), workloads: [workload("a")] };
         const world = mkeScene(objects);
         assert.match(
@@ -185,7 +185,7 @@ describe("MKE's add-ons", () => {
         }
     });
 
-    it("that do not scale are told of, and the operation goes on", async () => {
+    it("cause only a warning if they do not scale", async () => {
         const world = mkeScene({ config: mkeConfig(), workloads: [workload("a", { updated: 1 })] });
         assert.match(
             warningOf(await endOf(world, waitForAddons, 0.02)),
@@ -193,7 +193,7 @@ describe("MKE's add-ons", () => {
         );
     });
 
-    it("spread by a restart of what charts deployed, in both namespaces", async () => {
+    it("are redistributed by restarting Helm-managed workloads in both namespaces", async () => {
         const restarts: string[] = [];
         const world = mkeScene(
             {
@@ -206,7 +206,7 @@ describe("MKE's add-ons", () => {
         assert.match(restarts.join(), /^a \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ,b \d{4}/);
     });
 
-    it("that cannot be restarted are told of, and the operation goes on", async () => {
+    it("cause only a warning if they cannot be restarted", async () => {
         const failure = new ApiError({ stage: "asking", what: "500", code: 500, retryable: true });
         const world = mkeScene(
             { config: mkeConfig(), workloads: [workload("a")] },
@@ -230,7 +230,7 @@ describe("comparing versions", () => {
         }
     });
 
-    it("looks at the version that would be installed only for an add", async () => {
+    it("checks the version to install only for an add", async () => {
         const { operation } = scene();
         const k0s = { ...operation.inputs.k0s, version: "v1.35.4+k0s.0" };
         await assert.rejects(

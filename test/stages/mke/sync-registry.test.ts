@@ -46,7 +46,7 @@ describe("registry settings", () => {
         );
     });
 
-    it("are not what k0s writes, nor drop-ins about something else, which are named", async () => {
+    it("exclude k0s's own files and unrelated drop-ins, which are logged", async () => {
         const given = world();
         await sync(given);
         assert.ok(!given.files.has("/etc/k0s/containerd.toml"));
@@ -54,7 +54,7 @@ describe("registry settings", () => {
         assert.deepEqual(notesOf(given), ["  not registry settings, not copied: /etc/k0s/containerd.d/gvisor.toml"]);
     });
 
-    it("in a file that is not TOML are not copied by guess, which is told", async () => {
+    it("are skipped and reported if their file is invalid TOML", async () => {
         const given = world();
         given.helperFiles.set(DROP_IN, `${REGISTRY}password = s3cret\n`).set(`${CERTS}/docker.io/hosts.toml`, "ca = [");
         given.helperFiles.set("/etc/k0s/containerd.d/own.toml", REGISTRY);
@@ -82,7 +82,7 @@ describe("registry settings", () => {
         assert.match(elsewhere.lines.join(), /for another data directory, not copied/);
     });
 
-    it("leave what the host has already, and say so", async () => {
+    it("keep and report the host's existing files", async () => {
         const given = world();
         given.files.set(DROP_IN, "its own").set(`${CERTS}/docker.io/m.crt`, CA);
         assert.equal(await sync(given), "2 files copied from 10.0.0.1");
@@ -90,13 +90,13 @@ describe("registry settings", () => {
         assert.deepEqual(notesOf(given)[0], `  the host has its own ${DROP_IN}; left as they are`);
     });
 
-    it("are none where the helper has none", async () => {
+    it("are not copied if the helper has none", async () => {
         const given = scene({ name: "w1" });
         assert.deepEqual(await sync(given), nothingToDo("nothing to copy"));
         assert.deepEqual(only(given.calls, "w1 write"), []);
     });
 
-    it("without hosts directories of their own are looked for where containerd looks", async () => {
+    it("fall back to containerd's default hosts directories", async () => {
         const given = scene({ name: "w1" });
         given.helperFiles.set("/etc/containerd/certs.d/r.example.com/ca.crt", CA);
         assert.equal(await sync(given), "1 file copied from 10.0.0.1");
@@ -120,7 +120,7 @@ describe("the CA of the registry input", () => {
         assert.ok(made.operation.progress.marked?.put?.files.includes(path));
     });
 
-    it("replaces nobody's, and goes nowhere while no registry is named", async () => {
+    it("never overwrites an existing CA, and is skipped if no registry is specified", async () => {
         const theirs = given(artifact, { [path]: "theirs" });
         assert.match(String(await sync(theirs)), /ca\.crt already exists$/);
         assert.equal(theirs.files.get(path), "theirs");

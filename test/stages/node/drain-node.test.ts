@@ -46,7 +46,7 @@ const blocked = async (): Promise<Eviction> => ({ blocked: BUDGET });
 const evictions = ({ calls }: Scene): string[] => only(calls, "kube evict");
 
 describe("draining a node", () => {
-    it("cordons by name, with our mark in the same patch", async () => {
+    it("cordons and annotates the Node in one patch", async () => {
         const world = draining([]);
         await cordonNode(world.operation);
         assert.deepEqual(world.calls, ["kube node c3", "kube setUnschedulable c3 true"]);
@@ -54,7 +54,7 @@ describe("draining a node", () => {
         assert.deepEqual([c3?.unschedulable, c3?.annotations], [true, { "pulumi-mke/cordoned": "operation-1" }]);
     });
 
-    it("leaves a cordon alone that is somebody else's, and renews its own", async () => {
+    it("keeps another client's cordon, and renews its own", async () => {
         const cordoned = (annotations: Record<string, string>): Scene => {
             const facts = cluster();
             const nodes = facts.nodes.map((one) => ({ ...one, unschedulable: true, annotations }));
@@ -68,7 +68,7 @@ describe("draining a node", () => {
         assert.equal(ours.calls.length, 2);
     });
 
-    it("leaves the Node of a machine alone that got the name while the turn to drain was waited for", async () => {
+    it("skips a Node that another machine registered during the wait for a drain slot", async () => {
         const world = scene({ cluster: withMachine("machine-1") });
         world.kube.nodes = [...withMachine("machine-2").nodes];
         await assert.rejects(cordonNode(world.operation), /Node c3 now belongs to machine machine-2/);
@@ -77,7 +77,7 @@ describe("draining a node", () => {
         await cordonNode(world.operation);
     });
 
-    it("takes a cordon back, and touches a Node that has none in nothing", async () => {
+    it("reverts its cordon, and does not patch an uncordoned Node", async () => {
         const cordoned = cluster();
         const nodes = cordoned.nodes.map((node) => ({ ...node, unschedulable: true }));
         const world = scene({ cluster: { ...cordoned, nodes } });
@@ -96,7 +96,7 @@ describe("draining a node", () => {
         assert.deepEqual(free.calls, ["kube node c3"]);
     });
 
-    it("has no kubelet to watch any more once that stopped renewing, not where its Lease says no time", async () => {
+    it("treats a kubelet as gone once it stops renewing, but not if its Lease has no time", async () => {
         const renewedAt = async (renewTime: string): Promise<boolean | undefined> => {
             const lease = async (): Promise<LeaseObject> => ({ ...LEASE, renewTime });
             const { operation } = draining([], {}, { lease });
@@ -178,13 +178,13 @@ describe("draining a node", () => {
         assert.equal(await drain(draining([]), 0), "0 pods evicted");
     });
 
-    it("gives pods the time of the program", async () => {
+    it("uses the program's grace period", async () => {
         const world = draining([pod("web")], { gracePeriod: 0 });
         await drain(world);
         assert.deepEqual(evictions(world), ["kube evict shop/web 0"]);
     });
 
-    it("asks again for a pod that a disruption budget holds", async () => {
+    it("retries an eviction that a disruption budget blocks", async () => {
         let asked = 0;
         const world: Scene = draining(
             [pod("db")],
@@ -202,13 +202,13 @@ describe("draining a node", () => {
         assert.equal(asked, 2);
     });
 
-    it("does not ask again for a pod that is ending, but waits for it", async () => {
+    it("waits for a terminating pod without evicting it again", async () => {
         const world = draining([pod("web", { deleting: true })]);
         await assert.rejects(drain(world, 0), TimeoutError);
         assert.deepEqual(evictions(world), []);
     });
 
-    it("fails at the end of its time with the pods, and by name what holds each", async () => {
+    it("reports each remaining pod and its blocker on a timeout", async () => {
         const pods = [
             pod("db"),
             pod("hooked"),
@@ -234,7 +234,7 @@ describe("draining a node", () => {
         });
     });
 
-    it("goes on with the others where one call fails and may succeed later", async () => {
+    it("continues with other pods after a transient failure", async () => {
         const away = new ApiError({
             stage: "asking",
             what: "500 etcdserver: leader changed",
@@ -259,7 +259,7 @@ describe("draining a node", () => {
         );
     });
 
-    it("evicts what has ended, also of a DaemonSet", async () => {
+    it("evicts finished pods, including those of DaemonSets", async () => {
         const world = draining([
             pod("job", { phase: "Succeeded", ownerKind: "Job" }),
             pod("cni", { phase: "Failed", ownerKind: "DaemonSet" }),
@@ -303,7 +303,7 @@ describe("draining a node", () => {
         await assert.rejects(drain(draining(pods), 0), /7 pods left: shop\/p0, shop\/p1, .*shop\/p4, 2 more/);
     });
 
-    it("that is not complete stops the removal only where the program says so", async () => {
+    it("stops the removal after an incomplete drain only if the program requires that", async () => {
         const world = draining([pod("db")], { onFailure: "continue" }, { evict: blocked });
         assert.match(
             warningOf(await drain(world, 0)),

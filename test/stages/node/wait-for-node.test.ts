@@ -50,7 +50,7 @@ describe("waiting for the Node", () => {
         await assert.rejects(wait(joining(older)), /last seen: Node w1 still belongs to machine another/);
     });
 
-    it("ends at once where the machine was renamed, with the way to mend it", async () => {
+    it("fails immediately with advice if the machine was renamed", async () => {
         const hostFacts = workerHost("w1", { hostName: "Other" });
         for (const registered of [undefined, node("w1", { ready: false })]) {
             await assert.rejects(wait(joining(registered, { hostFacts }), 60), (error: Error) => {
@@ -66,7 +66,7 @@ describe("waiting for the Node", () => {
         await assert.rejects(wait(joining(undefined, { hostFacts: blank })), /last seen: Node w1 is not registered/);
     });
 
-    it("says what is missing at its end, and where to look", async () => {
+    it("reports what is missing and what to check on a timeout", async () => {
         await assert.rejects(wait(joining(undefined)), /last seen: Node w1 is not registered\nCheck .* k0sworker on /);
         await assert.rejects(wait(joining(node("w1", { ready: false }))), /last seen: Node w1 is NotReady/);
     });
@@ -92,13 +92,13 @@ describe("waiting for the Node", () => {
         }
     });
 
-    it("is nothing for a plain controller, and asks nobody", async () => {
+    it("is skipped for a controller without a kubelet", async () => {
         const world = scene({ inputs: { role: "controller" } });
         assert.deepEqual(await wait(world), nothingToDo("a plain controller has no Node"));
         assert.deepEqual(world.calls, []);
     });
 
-    it("is as long for a controller with a kubelet", async () => {
+    it("also applies to a controller with a kubelet", async () => {
         await assert.rejects(wait(scene({ cluster: cluster({}, ["c1", "c2"]) })), /Node c3 is not registered/);
     });
 });

@@ -15,7 +15,7 @@ const worker = (options: SceneOptions = {}) => scene({ name: "w1", inputs: { env
 const onOpenRc = { hostFacts: blankHost("w1", { init: "openrc" }) };
 
 describe("the environment of a service", () => {
-    it("is noted in the marker before it is written, readable by root alone, and told by its names", async () => {
+    it("is recorded in the marker first, readable only by root, and logged without values", async () => {
         const puts: unknown[] = [];
         const { operation, calls, lines, files } = worker({
             target: { writeMarker: async ({ put }) => void puts.push(put) },
@@ -33,7 +33,7 @@ describe("the environment of a service", () => {
         assert.doesNotMatch(lines.join("\n"), /secret/);
     });
 
-    it("is no matter where the program names no variables, and not written again where it is there", async () => {
+    it("is not written if it is empty or already up to date", async () => {
         const without = worker({ inputs: {} });
         await giveEnvironment(without.operation);
         assert.deepEqual([without.calls, without.lines], [[], []]);
@@ -44,7 +44,7 @@ describe("the environment of a service", () => {
         assert.deepEqual(only(again.calls, "w1 write"), []);
     });
 
-    it("is taken away with the node, and of a file that others write to our line alone", async () => {
+    it("is removed with the node, keeping the other lines of a shared file", async () => {
         const theirs = "export NO_PROXY=10.0.0.0/8\n";
         const { operation, files } = worker(onOpenRc);
         files.set(SETTINGS, theirs);

@@ -46,7 +46,7 @@ const failureOf = async (world: Scene, join: () => Promise<unknown>): Promise<un
 };
 
 describe("a join token", () => {
-    it("is in a file of the host while the join runs, for root alone", async () => {
+    it("is stored in a root-only file on the host during the join", async () => {
         const world = scene();
         let duringJoin = "";
         await withJoinToken(world.operation, async () => (duringJoin = tokenOn(world)));
@@ -54,7 +54,7 @@ describe("a join token", () => {
         assert.equal(world.calls[1], `c3 writeFile ${TOKEN_FILE} 600`);
     });
 
-    it("lives for half an hour, whatever becomes of the join", async () => {
+    it("expires after half an hour, whatever the join's outcome", async () => {
         const lives: number[] = [];
         const createJoinToken: Host["createJoinToken"] = async ({ expirySeconds }) => {
             lives.push(expirySeconds);
@@ -65,7 +65,7 @@ describe("a join token", () => {
     });
 
     for (const name of ["c3", "w1"]) {
-        it(`is of the role of ${name}`, async () => {
+        it(`has the role of ${name}`, async () => {
             const world = scene({ name });
             await withJoinToken(world.operation, async () => undefined);
             assert.equal(world.calls[0], `c1 createJoinToken ${name === "c3" ? "controller" : "worker"}`);
@@ -79,7 +79,7 @@ describe("a join token", () => {
         isSecret(world);
     });
 
-    it("is invalid and blank after a join that failed, and the failure is the join's", async () => {
+    it("is invalidated and blanked after a failed join, whose error is reported", async () => {
         const world = scene();
         const error = await failureOf(world, () => Promise.reject(failed));
         assert.equal(error, failed);
@@ -107,13 +107,13 @@ describe("a join token", () => {
 
     const stubborn: SceneOptions = { helper: { invalidateJoinToken: () => Promise.reject(new Error("helper away")) } };
 
-    it("is blank also when the helper cannot invalidate it, and then the join has failed", async () => {
+    it("is blanked even if the helper cannot invalidate it, which fails the join", async () => {
         const world = scene(stubborn);
         assert.match(String(await failureOf(world, async () => undefined)), /helper away/);
         assert.match(tokenOn(world), /^# used/);
     });
 
-    it("is retired after a join although the API is away for a moment", async () => {
+    it("is invalidated after a join despite a brief API outage", async () => {
         let away = true;
         const invalidateJoinToken = async (): Promise<void> => {
             if (!away) return;
@@ -131,7 +131,7 @@ describe("a join token", () => {
         assert.match(tokenOn(world), /^# used/);
     });
 
-    it("that could not be retired after a failed join is told of in the log, without itself", async () => {
+    it("is reported, without its value, if it cannot be invalidated after a failed join", async () => {
         const world = scene(stubborn);
         const error = await failureOf(world, () => Promise.reject(failed));
         assert.equal(error, failed);
@@ -139,7 +139,7 @@ describe("a join token", () => {
         isSecret(world, error);
     });
 
-    it("stays on workers of the one version that decodes it at every start, where it is invalid", async () => {
+    it("is invalidated but kept on workers whose k0s version decodes it at every start", async () => {
         const version = "v1.35.1+k0s.0";
         const { operation } = scene();
         const k0s = { ...operation.inputs.k0s, version };
@@ -163,12 +163,12 @@ describe("a join token that a killed join left behind", () => {
         return world;
     };
 
-    it("is blanked where the host is ours", async () => {
+    it("is blanked on a managed host", async () => {
         const world = await blank("c3", { tokenFile: "token" });
         assert.match(tokenOn(world), /^# used/);
     });
 
-    it("stays where the host is not, where it is blank already, and where its worker needs it at every start", async () => {
+    it("is left alone if the host is unmanaged, it is already blank, or the worker needs it at every start", async () => {
         const kept = [
             await blank("c3", { tokenFile: "token", marker: undefined }),
             await blank("c3", { tokenFile: "blank" }),
@@ -179,7 +179,7 @@ describe("a join token that a killed join left behind", () => {
 });
 
 describe("the service", () => {
-    it("is installed with the flags of the helper's cloud provider in the first place", async () => {
+    it("is installed with the helper's cloud provider flags", async () => {
         const world = scene();
         Object.assign(world.operation.cluster.helperFacts, { args: ["controller", "--enable-cloud-provider"] });
         assert.equal(await endOf(world, installService), "with --enable-cloud-provider");
@@ -187,7 +187,7 @@ describe("the service", () => {
         assert.ok(installed.endsWith(" --enable-cloud-provider"), installed);
     });
 
-    it("of a controller has the flags that all controllers share from the helper; the log names them only", async () => {
+    it("inherits the shared controller flags from the helper, and logs only their names", async () => {
         const world = scene();
         const args = ["controller", "--enable-dynamic-config=true", "--disable-components=helm", "--profile=big"];
         Object.assign(world.operation.cluster.helperFacts, { args });
@@ -196,7 +196,7 @@ describe("the service", () => {
         assert.ok(installed.endsWith(" --enable-dynamic-config --disable-components=helm"), installed);
     });
 
-    it("of a controller on 32-bit ARM has the environment without which its etcd ends, unless the program says it", async () => {
+    it("sets ETCD_UNSUPPORTED_ARCH on a 32-bit ARM controller, unless the program does", async () => {
         const installed = async (arch: string, flags: readonly string[] = [], name = "c3"): Promise<string> => {
             const world = scene({ name, hostFacts: blankHost(name, { arch }), inputs: { installFlags: flags } });
             await installService(world.operation);
@@ -217,7 +217,7 @@ describe("the service", () => {
         }
     });
 
-    it("that k0s does not accept fails with its words, without values of the program's", async () => {
+    it("fails with k0s's error, without the program's values, if k0s rejects it", async () => {
         const output = 'invalid argument "s3cret" for "--labels" flag: "s3cret" is no pair';
         const refusing: SceneOptions = {
             inputs: { installFlags: ["--labels=s3cret"] },
@@ -243,13 +243,13 @@ describe("the service", () => {
         assert.match(installed, new RegExp(`--token-file=${TOKEN_FILE}`));
     });
 
-    it("is enabled and started, in the lock", async () => {
+    it("is enabled and started under the lock", async () => {
         const world = scene({ name: "w1" });
         await startService(world.operation);
         assert.deepEqual(world.calls, ["lock prove", "w1 service enable worker", "w1 service start worker"]);
     });
 
-    it("is restarted in the lock", async () => {
+    it("is restarted under the lock", async () => {
         const world = scene();
         await restartService(world.operation);
         assert.deepEqual(world.calls, ["lock prove", "c3 service restart controller"]);

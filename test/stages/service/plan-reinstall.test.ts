@@ -29,12 +29,12 @@ function worker(args: string, options: SceneOptions = {}, host: Partial<HostFact
 const plan = ({ operation }: Scene, before = NOTHING): Promise<ReinstallPlan | undefined> =>
     planReinstall(operation, before, Deadline.afterSeconds(60));
 
-describe("what a change of settings needs", () => {
-    it("is nothing where the host has it already", async () => {
+describe("planning a change of settings", () => {
+    it("plans nothing if the host is up to date", async () => {
         assert.equal(await plan(worker("worker --debug=true", { inputs: { installFlags: ["--debug"] } })), undefined);
     });
 
-    it("is a service's file with the program's flags, and those that were there", async () => {
+    it("adds the program's flags to the service and keeps the existing ones", async () => {
         const found = await plan(
             worker("worker --token-file=/t --theirs=1", { inputs: { installFlags: ["--debug"] } }),
         );
@@ -42,12 +42,12 @@ describe("what a change of settings needs", () => {
         assert.deepEqual([found?.restart, found?.config], [true, undefined]);
     });
 
-    it("is no restart where taints alone change", async () => {
+    it("needs no restart if only taints change", async () => {
         const found = await plan(worker("worker", { inputs: { taints: ["a:NoSchedule"] } }));
         assert.deepEqual([found?.restart, found?.unit !== undefined], [false, true]);
     });
 
-    it("is a restart after a change that did not end, although the files are as they should be", async () => {
+    it("restarts after an interrupted change, even if the files are up to date", async () => {
         const settings = [{ installFlags: ["--debug"], taints: [] }];
         const operation = record("reinstall", { settings, restart: true });
         const left = { marker: marker("w1", "worker", { operation }) };
@@ -57,7 +57,7 @@ describe("what a change of settings needs", () => {
         assert.match(back?.unit?.content ?? "", /ExecStart=\S+ worker\n/);
     });
 
-    it("knows the way back to what k0s last came up with, also after a change that was killed", async () => {
+    it("plans a rollback to the last working settings, even after a killed change", async () => {
         const inputs = { installFlags: ["--debug"] };
         const before = await plan(worker("worker --theirs=1", { inputs }));
         assert.match(before?.back[0]?.content ?? "", /ExecStart=\S+ worker --theirs=1\n/);
@@ -71,7 +71,7 @@ describe("what a change of settings needs", () => {
         );
     });
 
-    it("knows it too where a failed change was put back already, and is tried again", async () => {
+    it("plans that rollback also when retrying a change that was rolled back", async () => {
         const inputs = { installFlags: ["--debug"] };
         const operation = record("reinstall", { settings: [{ installFlags: ["--debug"], taints: [] }], restart: true });
         const left = { marker: marker("w1", "worker", { operation }) };
@@ -83,7 +83,7 @@ describe("what a change of settings needs", () => {
     const environment = { HTTP_PROXY: "http://new" };
     const FILES = ["/etc/pulumi-mke/k0s.env", "/etc/systemd/system/k0sworker.service.d/pulumi-mke.conf"];
 
-    it("is the environment where the program changed it, with a restart, and what was there before is the way back", async () => {
+    it("rewrites a changed environment, with a restart and a rollback to the previous one", async () => {
         const made = worker("worker", { inputs: { environment } });
         const found = await plan(made);
         assert.deepEqual([found?.environment, found?.restart, found?.unit], [true, true, undefined]);
@@ -98,7 +98,7 @@ describe("what a change of settings needs", () => {
         assert.equal(await plan(made, settingsOf(made.operation.inputs)), undefined);
     });
 
-    it("knows the variables that k0s last came up with, also after a change of them that was killed", async () => {
+    it("plans a rollback to the last working environment, even after a killed change", async () => {
         const made = worker("worker", { inputs: { environment } });
         await writeEnvironment(made.operation);
         const settings = [settingsOf(made.operation.inputs)];
@@ -111,7 +111,7 @@ describe("what a change of settings needs", () => {
         assert.deepEqual(found?.back, [{ path: FILES[0], content: 'HTTP_PROXY="http://old"\n' }]);
     });
 
-    it("is MkeConfig's entry as well, and it alone where the host has it already", async () => {
+    it("updates the MkeConfig entry, even if the host is up to date", async () => {
         const entry = (flags: readonly string[]) => ({
             role: "worker",
             ssh: { address: "10.0.0.11" },
@@ -200,7 +200,7 @@ describe("what a change of settings needs", () => {
     }
 });
 
-describe("k0s's own word on a change of settings", () => {
+describe("validating changed settings with k0s", () => {
     const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/k0s/audit.yaml" } } } };
     const says = (output: string): Partial<Host> => ({
         installService: () =>
@@ -225,7 +225,7 @@ describe("k0s's own word on a change of settings", () => {
         await tryReinstall(made.operation, found, Deadline.afterSeconds(60));
     };
 
-    it("is that the service is there already, where nothing is wrong; nothing of the trial stays", async () => {
+    it("passes if k0s reports only that the service exists, and leaves no temporary file", async () => {
         const made = controller("Error: failed to install controller service: Init already exists: /etc/…");
         await attempt(made);
         assert.deepEqual([...made.files.keys()].sort(), [
@@ -234,7 +234,7 @@ describe("k0s's own word on a change of settings", () => {
         ]);
     });
 
-    it("is in the error, where something is, without the values", async () => {
+    it("reports k0s's error without the values", async () => {
         const made = controller('Error: invalid node config: spec.api: Invalid value: "/etc/k0s/audit.yaml"');
         await assert.rejects(
             attempt(made),
@@ -257,7 +257,7 @@ describe("k0s's own word on a change of settings", () => {
         assert.deepEqual(only(made.calls, "c3 writeFile", "c3 installService", "c3 service"), []);
     };
 
-    it("is not asked for where a file is missing that the configuration names, or that such a file names", async () => {
+    it("is not attempted if a directly or indirectly referenced file is missing", async () => {
         const made = controller("");
         made.files.delete("/etc/k0s/audit.yaml");
         await refusedAndUntouched(
@@ -268,7 +268,7 @@ describe("k0s's own word on a change of settings", () => {
         await refusedAndUntouched(made, /missing files: \/etc\/k0s\/inner\.conf \(\/etc\/k0s\/audit\.yaml\)/);
     });
 
-    it("is not asked for where what the program takes out falls back to a file of another controller", async () => {
+    it("is not attempted if a removed setting falls back to another controller's file", async () => {
         const spec = { api: { extraArgs: { "audit-policy-file": "/etc/k0s/theirs.yaml" } } };
         const made = controller("", { inputs: {}, config: { spec } });
         made.files.set("/etc/k0s/k0s.yaml", JSON.stringify(k0sConfig));

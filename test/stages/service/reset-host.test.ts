@@ -21,7 +21,7 @@ describe("stopping k0s", () => {
 });
 
 describe("resetting a host", () => {
-    it("is k0s's own, with the directories of the installation and the program that is there", async () => {
+    it("runs `k0s reset` with the installed binary and its directories", async () => {
         const paths: string[] = [];
         const given = world({
             hostFacts: controllerHost("c3", { binary: { ...BINARY, path: "/opt/k0s" } }),
@@ -37,7 +37,7 @@ describe("resetting a host", () => {
         assert.deepEqual(paths, ["/opt/k0s", "/data", "/kubelet"]);
     });
 
-    it("that fails shows its last lines and does not stop the removal", async () => {
+    it("logs the last lines of a failed reset, and continues the removal", async () => {
         const output = ["1", "2", "3", "4", "5", "6", "7"].join("\n");
         const given = world({ target: { reset: async () => ({ exitCode: 1, output }) } });
         assert.equal(
@@ -84,7 +84,7 @@ describe("resetting a host", () => {
         );
     });
 
-    it("has nothing to run where there is no k0s", async () => {
+    it("is skipped if the host has no k0s", async () => {
         const given = world({ hostFacts: blankHost("c3") });
         assert.deepEqual(await endOf(given, resetHost), nothingToDo("k0s is not installed; nothing to reset"));
         assert.deepEqual(given.calls, []);
@@ -92,7 +92,7 @@ describe("resetting a host", () => {
 });
 
 describe("cleaning the folders", () => {
-    it("takes the program away only where we put it there, and the marker last", async () => {
+    it("deletes the binary only if pulumi-mke installed it, and the marker last", async () => {
         const theirs = world();
         assert.equal(await endOf(theirs, cleanFolders), "clean");
         assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", REMOVE_STAGED, "c3 removeMarker"]);
@@ -108,7 +108,7 @@ describe("cleaning the folders", () => {
         ]);
     });
 
-    it("takes away what we put there, inner directories first, once k0s's own folders are gone, and the marker last", async () => {
+    it("deletes k0s's folders, then managed paths from the innermost, then the marker", async () => {
         const put = { files: ["/etc/k0s/a.yaml"], directories: ["/etc/x", "/etc/x/y"], selinux: [], units: [] };
         const given = world();
         given.operation.progress.marked = { record: undefined, put };
@@ -131,7 +131,7 @@ describe("cleaning the folders", () => {
         assert.equal(warningOf(await endOf(given, cleanFolders)), "warning: incomplete reset: could not remove /a, /b");
     });
 
-    it("keeps the marker when it fails: the host is still ours to clean", async () => {
+    it("keeps the marker on a failure, so that a retry can clean the host", async () => {
         const { operation, calls } = world({ target: { cleanUp: () => Promise.reject(new Error("busy")) } });
         await assert.rejects(cleanFolders(operation), /busy/);
         assert.deepEqual(calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s"]);

@@ -5,7 +5,7 @@ import { requireServiceStays } from "../../../provider/stages/service/service-st
 import { scene } from "../../world/support/fake-operation";
 
 describe("a service that does not stay up", () => {
-    it("is told with the end of its journal, where values of the program that may be secret are left out", async () => {
+    it("is reported with the end of its journal, without values that may be secret", async () => {
         const { operation } = scene({
             inputs: { environment: { HTTP_PROXY: "http://user:word@proxy" } },
             target: {

@@ -10,22 +10,22 @@ const sick = { isReady: async (): Promise<boolean> => false };
 const wait = (options: SceneOptions): Promise<unknown> => waitForService(within(scene(options).operation, 0));
 
 describe("waiting for k0s after a start", () => {
-    it("ends when k0s answers and the controller's own member is healthy", async () => {
+    it("completes once k0s responds and the controller's member is healthy", async () => {
         await wait({ hostFacts: controllerHost("c3") });
     });
 
-    it("does not end while k0s is silent, whatever its Node says", async () => {
+    it("keeps waiting while k0s does not respond, whatever its Node's status", async () => {
         const silent = wait({ hostFacts: stopped(controllerHost("c3")) });
         await assert.rejects(silent, /last seen: k0s is not responding: no socket/);
     });
 
-    it("does not end while the member is not healthy, or not there", async () => {
+    it("keeps waiting while the member is unhealthy or missing", async () => {
         const hostFacts = controllerHost("c3");
         await assert.rejects(wait({ hostFacts, others: sick }), /its etcd member is not healthy/);
         await assert.rejects(wait({ hostFacts, cluster: cluster({}, ["c1", "c2"]) }), /its etcd member is not healthy/);
     });
 
-    it("asks nothing of etcd for a worker", async () => {
+    it("does not query etcd for a worker", async () => {
         await wait({ name: "w1", hostFacts: workerHost("w1"), others: sick });
     });
 });
@@ -34,7 +34,7 @@ describe("the quorum while a controller restarts", () => {
     const require_ = ({ operation }: Scene): Promise<unknown> => restartForNode(operation);
     const five = cluster({}, ["c1", "c2", "c3", "c4", "c5"]);
 
-    it("must hold without it", async () => {
+    it("must hold without that controller", async () => {
         await require_(scene());
         await require_(scene({ cluster: five }));
         await assert.rejects(require_(scene({ cluster: five, others: sick })), {
@@ -44,7 +44,7 @@ describe("the quorum while a controller restarts", () => {
         await assert.rejects(require_(scene({ others: sick })), /etcd would lose its quorum/);
     });
 
-    it("does not count the one that restarts, which is healthy as long as it runs", async () => {
+    it("does not count the restarting controller, even while it is healthy", async () => {
         const without = (...dead: readonly string[]): Promise<unknown> => {
             const { operation } = scene({ cluster: five });
             const servers = operation.cluster;
@@ -62,7 +62,7 @@ describe("the quorum while a controller restarts", () => {
         await without("c3", "c4");
     });
 
-    it("cannot hold with two, where the restart is the repair", async () => {
+    it("is not required with two voters if the restart is the repair", async () => {
         await require_(scene({ cluster: cluster({}, ["c1", "c3"]), others: sick }));
     });
 });
