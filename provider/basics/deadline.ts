@@ -89,7 +89,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     let last: LastSeen = {};
     for (;;) {
         const polled = performance.now();
-        const look = await lookOnce(options.look);
+        const look = await pollOnce(options.look);
         if ("done" in look) return look.done;
         if ("seen" in look) last = { found: look.seen, topic: look.topic };
         else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: look.failed };
@@ -142,7 +142,7 @@ function wordsFor({ found, failed }: LastSeen): string {
     return failed === undefined ? found : `${found}; then a check failed: ${firstLine(failed)}`;
 }
 
-async function lookOnce<T>(look: () => Promise<Look<T>>): Promise<Look<T> | { readonly failed: string }> {
+async function pollOnce<T>(look: () => Promise<Look<T>>): Promise<Look<T> | { readonly failed: string }> {
     try {
         return await look();
     } catch (error) {

@@ -175,7 +175,7 @@ export function putOn({ progress, hostFacts }: Machine): PutOnHost | undefined {
 export async function notePut(operation: Installation, more: Partial<PutOnHost>, deadline: Deadline): Promise<void> {
     const before = putOn(operation) ?? NOTHING_PUT;
     const put = withMore(before, more);
-    if (JSON.stringify(put) !== JSON.stringify(before)) await noteAgain(operation, put, deadline);
+    if (JSON.stringify(put) !== JSON.stringify(before)) await rewriteMarker(operation, put, deadline);
 }
 
 /**
@@ -190,12 +190,12 @@ export async function noteFiles(
 ): Promise<void> {
     const put = withMore(putOn(operation) ?? NOTHING_PUT, more);
     operation.progress.files = files;
-    await noteAgain(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
+    await rewriteMarker(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
 }
 
 /** Writes the baseline and the maintenance record of `progress` to the marker, and changes nothing else there. */
 export function noteProgress(operation: Installation, deadline: Deadline): Promise<void> {
-    return noteAgain(operation, putOn(operation), deadline);
+    return rewriteMarker(operation, putOn(operation), deadline);
 }
 
 export async function noteMaintenance(
@@ -217,7 +217,7 @@ function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
 }
 
 /** Rewrites the marker with these managed items, and keeps its operation record. */
-async function noteAgain(operation: Installation, put: PutOnHost | undefined, deadline: Deadline): Promise<void> {
+async function rewriteMarker(operation: Installation, put: PutOnHost | undefined, deadline: Deadline): Promise<void> {
     const { progress, hostFacts } = operation;
     const record = progress.marked === undefined ? markerOf(hostFacts)?.operation : progress.marked.record;
     progress.marked = { record, put };

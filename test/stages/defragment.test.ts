@@ -66,8 +66,8 @@ describe("defragmenting a real etcd", function () {
             name: RefusedError.name,
             message: /c2 is not healthy/,
         });
-        const cramped = others.map((one) => ({ ...one, diskFreeMiB: 0 }));
-        await assert.rejects(defragment(false, cramped), { name: RefusedError.name, message: /has 0 MiB free/ });
+        const shortOfSpace = others.map((one) => ({ ...one, diskFreeMiB: 0 }));
+        await assert.rejects(defragment(false, shortOfSpace), { name: RefusedError.name, message: /has 0 MiB free/ });
     });
 
     it("fails if too little was freed for the next write", async () => {

@@ -12,7 +12,7 @@ import { KeyError } from "../local/age";
 import { bufferOf, type Bytes, type Chunked } from "./bytes";
 import { type ServedNames, staleCertificates } from "./certificates";
 import { tarIn, UnreadableArchive } from "./layers";
-import { normalized, SNAPSHOT, withReader } from "./layout";
+import { normalized, SNAPSHOT, ownedByComponent } from "./layout";
 import { Scratch } from "./scratch";
 import { readSnapshot, withRevisionBump } from "./snapshot";
 import { type Entry, pack, unpack } from "./tar";
@@ -108,7 +108,7 @@ function archiveOf(entries: readonly Entry[], fileSize: number): Omit<Archive, "
         dynamicConfig,
         flags: args?.slice(1) ?? [],
         files: below(FILES).map((entry) =>
-            withReader({ ...entry, path: `/${entry.path.slice(FILES.length)}` }, config),
+            ownedByComponent({ ...entry, path: `/${entry.path.slice(FILES.length)}` }, config),
         ),
         bundles,
         dataFile: (path) => restored.find((entry) => entry.path === path)?.content,

@@ -30,13 +30,13 @@ export function normalized(entries: readonly Entry[]): Entry[] {
         const path = posix.relative(root, posix.resolve("/", entry.path));
         // macOS adds `._<name>` for extended attributes, which k0s would apply as manifests.
         if (path === "" || /^\.\.(\/|$)/.test(path) || posix.basename(path).startsWith("._")) continue;
-        add(entry.user === packer ? disowned({ ...entry, path }) : { ...entry, path });
+        add(entry.user === packer ? ownedByRoot({ ...entry, path }) : { ...entry, path });
     }
     return [...byPath.values()];
 }
 
 /** Assigns the entry to root, and restores the read permissions that the repacking user's umask may have removed. */
-function disowned(entry: Entry): Entry {
+function ownedByRoot(entry: Entry): Entry {
     const isPublic = /\.(crt|pub)$/.test(entry.path);
     const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
     return { ...entry, user: "root", group: "root", mode };
@@ -46,7 +46,7 @@ function disowned(entry: Entry): Entry {
  * Assigns a file that is not world-readable, and whose owner is root or numeric, to the user of the component that
  * reads it. For example, an EncryptionConfiguration goes to `kube-apiserver`. `entry.path` must be absolute.
  */
-export function withReader(entry: Entry, config: unknown): Entry {
+export function ownedByComponent(entry: Entry, config: unknown): Entry {
     const isNameless = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
     const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
     if (!isPrivate || !isNameless(entry.user) || !isNameless(entry.group)) return entry;

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isTree, type Tree, treeOf } from "../tree";
-import { lacksUnicastPeer, takeHostParts } from "./host-parts";
+import { lacksUnicastPeer, stripHostSettings } from "./host-parts";
 import { nodeLocalIn } from "./network";
 import { k0sYaml, parseK0sYaml } from "./yaml";
 import type { Balancer } from "../../model/network";
@@ -25,7 +25,7 @@ export function configForJoiner(
     user: Readonly<Record<string, unknown>> | undefined,
 ): string {
     const config = withHostSans(structuredClone(treeOf(helperConfig)), []);
-    takeHostParts(config, own.address);
+    stripHostSettings(config, own.address);
     const merged = merge(withAddresses(config, own.address), withoutBalancer(user, config));
     return k0sYaml(withHostSans(merged, own.sans ?? []));
 }
@@ -50,7 +50,7 @@ function nodeLocal(nodeLocalLoadBalancing: Tree): Tree {
 export function notesForJoiner(helperConfig: unknown, own: JoinerAddresses): string[] {
     const config = structuredClone(isTree(helperConfig) ? helperConfig : {});
     const isUnlisted = lacksUnicastPeer(config, own.address);
-    const { dropped } = takeHostParts(config, own.address);
+    const { dropped } = stripHostSettings(config, own.address);
     return [
         ...(dropped.length === 0
             ? []

@@ -17,7 +17,7 @@ const ON_EVERY_HOST = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$/;
  * Removes or rewrites the host-specific settings of a controller's k0s.yaml, in place (safety.md 17). `dropped`: the paths of the
  * settings that were wholly or partly removed.
  */
-export function takeHostParts(config: Tree, ownAddress: string): { readonly dropped: readonly string[] } {
+export function stripHostSettings(config: Tree, ownAddress: string): { readonly dropped: readonly string[] } {
     const { api, storage, network } = treeOf(config["spec"]);
     const dropped = [
         ...changeArgs(api, "spec.api", apiRule),

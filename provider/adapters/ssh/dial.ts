@@ -15,7 +15,7 @@ import {
     typeOf,
     type ExpectedHostKey,
 } from "./host-key";
-import { Failure, type Limit, noWayAdvice } from "./failure";
+import { Failure, type Limit, unreachableAdvice } from "./failure";
 import { awaitsKey, LATE_KEY_PAUSE, LateKeyError } from "./late-key";
 import { type Bound, movedAway, type Origin, originOf } from "./origin";
 import type { Route } from "./route";
@@ -265,5 +265,5 @@ function afterAttempts(error: MkeError, attempts: number, limit: Limit): MkeErro
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;
     const refused = error instanceof ConnectionError && error.refused;
-    return new ConnectionError({ ...details, what, advice: details.advice ?? noWayAdvice(limit), refused });
+    return new ConnectionError({ ...details, what, advice: details.advice ?? unreachableAdvice(limit), refused });
 }

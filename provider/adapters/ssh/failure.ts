@@ -146,7 +146,7 @@ export interface Limit {
 }
 
 /** Advice for a host that is unreachable by SSH. */
-export function noWayAdvice({ port, input }: Limit): string {
+export function unreachableAdvice({ port, input }: Limit): string {
     const longer = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
     return (
         `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +

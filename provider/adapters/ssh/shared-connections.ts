@@ -4,7 +4,7 @@ import { firstLine } from "../../basics/text";
 import { DEFAULT_LOGIN } from "../../model/ssh-login";
 import type { Login } from "./credentials";
 import { dial } from "./dial";
-import { noWayAdvice } from "./failure";
+import { unreachableAdvice } from "./failure";
 import { LateKeyError } from "./late-key";
 import { type Bound, originKey } from "./origin";
 import type { Queue } from "../../basics/queue";
@@ -168,7 +168,7 @@ export class SharedConnections {
             stage: "connecting",
             host: this.access.host,
             what: `timed out connecting to port ${port}${input === undefined ? "" : ` (${input})`}: ${why}`,
-            advice: noWayAdvice({ port, input }),
+            advice: unreachableAdvice({ port, input }),
         });
     }
 }

@@ -39,7 +39,7 @@ export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, 
  * Terminal states of a k0s autopilot plan. Autopilot processes only plans that are `Schedulable`, `SchedulableWait` or
  * have no state (k0s 1.36.3, pkg/autopilot/controller/plans). `Warning` is not terminal: it marks a step for a retry.
  */
-const ENDED_PLANS = new Set(["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"]);
+const TERMINAL_STATES = new Set(["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"]);
 
 /** The MKE version of a control plane Node (docs.mirantis.com, "Obtain the version of the current cluster"). */
 export const MKE_VERSION_LABEL = "mke/version";
@@ -60,7 +60,7 @@ export function versionConflicts(versions: Versions): string[] {
 }
 
 export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
-    return plans.filter(({ state }) => !ENDED_PLANS.has(state));
+    return plans.filter(({ state }) => !TERMINAL_STATES.has(state));
 }
 
 /** A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor version newer. */

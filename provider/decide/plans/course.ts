@@ -5,7 +5,7 @@ import { hasHeartbeat } from "../state/alive";
 import { eraOf } from "../state/era";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { controlNodeObject, nodeObject } from "../state/own-objects";
-import { isHealthy, isVeryNodeOf, unitOf } from "../state/scenario";
+import { isHealthy, isExactNodeOf, unitOf } from "../state/scenario";
 import { isSilent } from "../state/silent-etcd";
 import { successorOf } from "../state/successor";
 import type { RemoveSteps } from "../tables/matrix";
@@ -72,7 +72,7 @@ function withLeftNode(
 
 /** True if the Node's own machine is reachable and has no k0s service, even if the Node still appears Ready. */
 function hasNoKubelet(host: HostFacts | undefined, node: NodeObject): boolean {
-    return host !== undefined && unitOf(host) === undefined && isVeryNodeOf(host, node);
+    return host !== undefined && unitOf(host) === undefined && isExactNodeOf(host, node);
 }
 
 function mayBeTransient({ seen, verdict }: Course): boolean {

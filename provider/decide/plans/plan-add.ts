@@ -29,7 +29,7 @@ import type { AddPlan, RestOfJoin, AddSituation, Undo } from "./plan-types";
 import { manualLeaveAdvice } from "./leave-advice";
 import { END_JOIN, mayAdd } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
-import { hasK0sData, isOfAnotherCluster, isVeryNodeOf, nodeOf, unitOf } from "../state/scenario";
+import { hasK0sData, isOfAnotherCluster, isExactNodeOf, nodeOf, unitOf } from "../state/scenario";
 import { isSilent } from "../state/silent-etcd";
 import { usesGoneController } from "./stranded";
 import { isOwnMember } from "../state/whose-member";
@@ -219,7 +219,7 @@ function copiedFrom({ host, cluster, nodeName, state }: AddSituation): string[] 
 
 /** A restart cannot repair a node that is registered under another name. The input must be corrected. */
 function refuseOtherName({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
-    const own = cluster.nodes.find((node) => isVeryNodeOf(host, node));
+    const own = cluster.nodes.find((node) => isExactNodeOf(host, node));
     if (own === undefined || own.name === nodeName) return undefined;
     const evidence = [
         `k0s is running on the host, which is registered as Node ${own.name}; to adopt it, set nodeName: ` +

@@ -46,9 +46,9 @@ export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSi
     const pending = members.flatMap(({ reached, ...member }) =>
         reached === undefined || member.isDone ? [] : [{ ...member, ...reached }],
     );
-    const cramped = pending.filter(({ sizeInUse, diskFreeMiB }) => diskFreeMiB * MIB < sizeInUse);
-    if (cramped.length > 0) {
-        const evidence = cramped.map(
+    const shortOfSpace = pending.filter(({ sizeInUse, diskFreeMiB }) => diskFreeMiB * MIB < sizeInUse);
+    if (shortOfSpace.length > 0) {
+        const evidence = shortOfSpace.map(
             (one) => `${nameOf(one)} needs ${inMiB(one.sizeInUse)}, and has ${one.diskFreeMiB} MiB free`,
         );
         return {

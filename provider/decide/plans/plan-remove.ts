@@ -29,7 +29,7 @@ import type { LeaveAlone, RemovalSituation, RemovePlan, AddSituation } from "./p
 import { mayRemove } from "./quorum";
 import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "./refusal";
 import { checkClaim } from "./plan-claim";
-import { doubtOf } from "../state/silent-etcd";
+import { refuseUnprovenEtcd } from "../state/silent-etcd";
 import { accessWithout, strandedWorkers } from "./stranded";
 import { isOfAnotherCluster } from "../state/scenario";
 import { isOfAnotherMachine } from "../state/successor";
@@ -125,7 +125,7 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: Cou
  */
 function skipResetIfInDoubt(situation: AddSituation, course: Course): Course | Refusal {
     const member = course.verdict?.member;
-    const doubt = course.steps.machine === "none" ? undefined : doubtOf(situation, member);
+    const doubt = course.steps.machine === "none" ? undefined : refuseUnprovenEtcd(situation, member);
     if (doubt === undefined) return course;
     if (member === undefined) return doubt;
     const { steps, ...rest } = withoutHost(course, `${situation.host.address} is not reset: ${doubt.what}`);

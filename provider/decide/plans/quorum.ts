@@ -40,7 +40,7 @@ export type Permission =
 export type LeaveMethod = "spec-leave" | "member-remove";
 
 /** Advice if other members are unhealthy. */
-export const MEND_OTHERS =
+export const RECOVER_OTHERS =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
 const BRING_BACK =
@@ -71,7 +71,7 @@ export function mayRemove(removal: MemberRemoval): Permission {
     }
     const left = healthy - 1;
     if (left >= majority(voters - 1)) return { ok: true };
-    return no(`${count(healthy, voters)}: without this member etcd would lose its quorum`, MEND_OTHERS);
+    return no(`${count(healthy, voters)}: without this member etcd would lose its quorum`, RECOVER_OTHERS);
 }
 
 /** `minControllers` counts healthy controllers, so it never blocks the removal of one that is known to be unhealthy. */
@@ -89,7 +89,7 @@ function belowMinimum(removal: MemberRemoval): Permission | undefined {
     }
     const left = healthy - (targetHealthy ? 1 : 0);
     return left < minControllers
-        ? no(`${counted(left, "healthy controller")} ${than}`, `${MEND_OTHERS} Or lower \`cluster.minControllers\`.`)
+        ? no(`${counted(left, "healthy controller")} ${than}`, `${RECOVER_OTHERS} Or lower \`cluster.minControllers\`.`)
         : undefined;
 }
 
@@ -103,7 +103,8 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
     }
     if (unstarted > 0) return no("an etcd member was added and never started", END_JOIN);
     if (learners > 0) return no("an etcd member is still a learner", END_JOIN);
-    if (healthy < voters) return no(`${count(healthy, voters)}; all must be healthy to add a controller`, MEND_OTHERS);
+    if (healthy < voters)
+        return no(`${count(healthy, voters)}; all must be healthy to add a controller`, RECOVER_OTHERS);
     return { ok: true };
 }
 

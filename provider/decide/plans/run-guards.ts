@@ -116,7 +116,7 @@ function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undef
         refuseWithoutSuccessor(run, surroundings) ??
         refuseAfterFailure(run.failures, surroundings) ??
         refuseBesideDrained(run, cluster) ??
-        refuseDoomedEnd(run, cluster)
+        refuseIncompleteDestroy(run, cluster)
     );
 }
 
@@ -182,7 +182,7 @@ function refuseBesideDrained({ node, declared }: DeleteInRun, { nodes }: Cluster
  * If the program drops all controllers but the last removal would be refused, refuses the first removal too
  * (safety.md 24).
  */
-function refuseDoomedEnd(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
+function refuseIncompleteDestroy(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
     const { node, declared, successor, component } = run;
     if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
         return undefined;

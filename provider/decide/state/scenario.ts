@@ -59,7 +59,7 @@ export function isNodeOf(
 }
 
 /** Requires both the machine ID and an address to match, which excludes a cloned machine. */
-export function isVeryNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
+export function isExactNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
     if (machineId === "" || machineId !== host.machineId) return false;
     return shareAddress(addresses, addressesOf(host));
 }

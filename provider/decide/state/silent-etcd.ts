@@ -7,7 +7,7 @@ import { type Refusal, refuse } from "../plans/refusal";
  * Refuses a reset if the host's etcd may be running, cannot be queried, and is not proven to belong to this cluster. It could hold the
  * only copy of a second cluster's data (safety.md 2).
  */
-export function doubtOf(
+export function refuseUnprovenEtcd(
     {
         host,
         cluster,

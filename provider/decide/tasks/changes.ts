@@ -52,7 +52,7 @@ export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Cha
         files,
         dropIns: files && hasNode && changedContents(host.files, inputs.files).some(isContainerdDropIn),
         settings,
-        settingsRestart: settings !== undefined && differInEffect(inputs, host, settings),
+        settingsRestart: settings !== undefined && requiresRestart(inputs, host, settings),
         restart: requestsRestart || isPlainRestart(left),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
@@ -64,7 +64,7 @@ function isPlainRestart(record: OperationRecord | undefined): boolean {
 }
 
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
-function differInEffect(inputs: NodeInputs, host: HostFacts, settings: KnownSettings): boolean {
+function requiresRestart(inputs: NodeInputs, host: HostFacts, settings: KnownSettings): boolean {
     const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
     const wanted = settingsOf(inputs);
     return (

@@ -20,11 +20,11 @@ export interface Forecast {
     /** For a resource that is not in the state yet. */
     readonly create: AddOnHost | Refusal;
     /** For the resource that owns the node, or would own it after adoption. Undefined if there is no node. */
-    readonly known: OfOwner | undefined;
+    readonly known: OwnerForecast | undefined;
     readonly lookAgain: boolean;
 }
 
-interface OfOwner {
+interface OwnerForecast {
     /** From the marker or the state. Undefined if the node is not adopted yet. */
     readonly owner: string | undefined;
     readonly facts: Facts;
@@ -60,7 +60,7 @@ export function forecast(current: Facts, { isStored, token, edit, succession }: 
 }
 
 /** Without state, the host's marker identifies the owner. A node without a marker is treated as if it had been adopted. */
-function asOwner(facts: Facts, token: string): Pick<OfOwner, "facts" | "owner"> | undefined {
+function asOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "owner"> | undefined {
     const { host, cluster, nodeName, inputs } = facts;
     if (host === undefined) return undefined;
     const marker = markerOf(host);
@@ -83,7 +83,7 @@ export function afterFirstChecks(
 ): Forecast {
     const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
         isRefusal(plan) || isJoin(plan) ? plan : (refuseVersions(checked) ?? plan);
-    const beginUpdate = (plan: OfOwner["update"]): OfOwner["update"] => {
+    const beginUpdate = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
         if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersions(checked) ?? plan;
         const renamed = disrupts(plan.sequence, "restart")

@@ -44,13 +44,13 @@ export function mayProceed(
 ): boolean {
     const causes = shortfalls.map(({ cause }) => cause).filter((cause) => !defers.includes(cause));
     if (causes.some((cause) => failsOn.includes(cause))) return false;
-    const patienceWith = (cause: Cause): number => {
+    const waitLimitFor = (cause: Cause): number => {
         if (cause === "not-evicted") return BRIEF_WAIT.podGc;
         // A database needs time to resynchronise after its claim is recreated.
         if (cause === "starting" || (cause === "lost-volume" && failsOn.length > 0)) return Infinity;
         return cause === "not-recreated" ? BRIEF_WAIT.notRecreated : BRIEF_WAIT.unschedulable;
     };
-    return isExpired || causes.every((cause) => unchangedFor >= patienceWith(cause));
+    return isExpired || causes.every((cause) => unchangedFor >= waitLimitFor(cause));
 }
 
 /** Whether workload checks apply to a removal. They never block the removal of a broken node, or `pulumi destroy`. */

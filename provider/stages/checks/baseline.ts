@@ -6,7 +6,7 @@ import {
     type LeaveMethod,
     mayAdd,
     mayRemove,
-    MEND_OTHERS,
+    RECOVER_OTHERS,
     type Permission,
 } from "../../decide/plans/quorum";
 import { RefusedError } from "../../basics/errors";
@@ -57,7 +57,7 @@ export async function proveRemovable(
     if (method === "member-remove" || howToLeave({ ...removal, era, hasObject: true }) === method) return;
     requirePermission(operation, stage, members, {
         ...{ ok: false, why: "etcd could not commit the removal if it stopped first" },
-        advice: MEND_OTHERS,
+        advice: RECOVER_OTHERS,
     });
 }
 

@@ -71,7 +71,7 @@ export function tellEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster
  * Logs potentially surprising details of a joining controller's configuration, such as settings that it does not
  * inherit.
  */
-export function tellConfiguration(operation: HostOperation): void {
+export function logConfigurationNotes(operation: HostOperation): void {
     const { cluster, clusterFacts, hostFacts, peerAddress, log } = operation;
     const { api, storage } = treeOf(treeOf(cluster.config)["spec"]);
     const networks = {

@@ -26,7 +26,7 @@ export interface PlannedFile extends OwnedPath {
 }
 
 /** Inspects the paths and all their parent directories on both hosts. */
-export async function lookAtBoth(
+export async function inspectBothHosts(
     { cluster, target }: HostOperation,
     paths: readonly string[],
     deadline: Deadline,

@@ -20,9 +20,9 @@ export async function refuseUnknownOwners(
 ): Promise<void> {
     if (paths.length === 0) return;
     const { target, begunBefore } = operation;
-    const comeWithK0s = usersOfK0s(operation);
+    const k0sUsers = usersOfK0s(operation);
     const names = (owner: "user" | "group"): string[] => [
-        ...new Set(paths.map((path) => path[owner]).filter((name) => !comeWithK0s.has(name))),
+        ...new Set(paths.map((path) => path[owner]).filter((name) => !k0sUsers.has(name))),
     ];
     const unknown = await target.material.unknownNames({ users: names("user"), groups: names("group") }, deadline);
     const lacking = [...unknown.users.map((name) => `user ${name}`), ...unknown.groups.map((name) => `group ${name}`)];
@@ -57,8 +57,8 @@ export function filesForK0s(operation: Installation): OwnedPath[] {
 }
 
 function isForK0s(operation: Installation, { user, group }: OwnedPath): boolean {
-    const comeWithK0s = usersOfK0s(operation);
-    return comeWithK0s.has(user) || comeWithK0s.has(group);
+    const k0sUsers = usersOfK0s(operation);
+    return k0sUsers.has(user) || k0sUsers.has(group);
 }
 
 /** The users that `k0s install` creates, including those in `spec.installConfig.users`. It creates none on a worker. */

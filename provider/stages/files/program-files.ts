@@ -147,7 +147,7 @@ async function planFiles(operation: Installation, doing: string, deadline: Deadl
     const paths = [...new Set(others.flatMap(({ path }) => [...directoriesAbove(path), path]))];
     const seen = new Map((await target.material.describe(paths, deadline)).map((facts) => [facts.path, facts]));
     const isThere = ({ path, sum }: WantedFile): boolean => seen.get(path)?.sha256 === sum;
-    refuseOthersFiles(
+    refuseUnmanagedFiles(
         operation,
         doing,
         others.filter((file) => !isThere(file) && !mayWrite(operation, seen.get(file.path))),
@@ -182,7 +182,7 @@ function mayWrite(operation: Installation, there: FileFacts | undefined): boolea
     return there === undefined || there.kind === "absent" || (there.kind === "file" && isOurs(operation, there.path));
 }
 
-function refuseOthersFiles({ target, begunBefore }: Installation, doing: string, files: readonly OwnedPath[]): void {
+function refuseUnmanagedFiles({ target, begunBefore }: Installation, doing: string, files: readonly OwnedPath[]): void {
     if (files.length === 0) return;
     throw new RefusedError({
         stage: doing,

@@ -6,13 +6,13 @@ import type { Topic } from "../../basics/topics";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
-import { refuseEtcdLeftovers, refuseLostConfiguration, tellConfiguration } from "./configuration-notes";
+import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
 import type { HostOperation, Installation } from "../operation";
 import {
     type BothSides,
     type CopyPlan,
     isOurs,
-    lookAtBoth,
+    inspectBothHosts,
     missingDirectories,
     type PlannedFile,
     putCopies,
@@ -45,7 +45,7 @@ interface Findings {
 interface Survey {
     readonly operation: HostOperation;
     /** Paths from this node's own `k0sConfig`. An existing file at such a path may differ from the helper's. */
-    readonly chosenHere: ReadonlySet<string>;
+    readonly ownConfigPaths: ReadonlySet<string>;
     readonly found: Findings;
     readonly deadline: Deadline;
 }
@@ -59,13 +59,13 @@ interface Survey {
 export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     refuseLostConfiguration(operation, STAGE);
     await refuseEtcdLeftovers(operation, STAGE, deadline);
-    const { references, chosenHere } = referencesOf(operation);
+    const { references, ownConfigPaths } = referencesOf(operation);
     const found: Findings = { copy: [], directories: [], orphans: [], needed: [], missing: [], different: [] };
-    const survey = { operation, chosenHere, found, deadline };
+    const survey = { operation, ownConfigPaths, found, deadline };
     const seen = new Map<string, BothSides>();
     let next = references;
     while (next.length > 0) {
-        const looked = await lookAtBoth(
+        const looked = await inspectBothHosts(
             operation,
             next.map(({ path }) => path),
             deadline,
@@ -79,7 +79,7 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
         next = inner.filter(
             ({ path }, index) =>
                 !seen.has(path) &&
-                !comesOtherwise(path, operation) &&
+                !needsNoCopy(path, operation) &&
                 inner.findIndex((other) => other.path === path) === index,
         );
     }
@@ -87,10 +87,10 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
     const plan = {
         files: found.copy,
         orphans: found.orphans,
-        directories: withoutDoubles([...missingDirectories(operation, found.needed, seen), ...found.directories]),
+        directories: uniqueDirectories([...missingDirectories(operation, found.needed, seen), ...found.directories]),
     };
     await refuseUnknownOwners(operation, [...plan.files, ...plan.directories, ...plan.orphans], STAGE, deadline);
-    tellConfiguration(operation);
+    logConfigurationNotes(operation);
     return answer(plan);
 });
 
@@ -125,16 +125,16 @@ function referencesOf({
     cluster,
     inputs,
     peerAddress,
-}: HostOperation): Pick<Survey, "chosenHere"> & { readonly references: readonly FileReference[] } {
+}: HostOperation): Pick<Survey, "ownConfigPaths"> & { readonly references: readonly FileReference[] } {
     const config = parseK0sYaml(configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig));
     return {
-        references: referencesIn(config).filter(({ path }) => !comesOtherwise(path, { inputs })),
-        chosenHere: new Set(referencesIn(inputs.k0sConfig).map(({ path }) => path)),
+        references: referencesIn(config).filter(({ path }) => !needsNoCopy(path, { inputs })),
+        ownConfigPaths: new Set(referencesIn(inputs.k0sConfig).map(({ path }) => path)),
     };
 }
 
 /** True if the file needs no copy: k0s generates it, or the `files` input provides it before k0s is installed. */
-function comesOtherwise(path: string, { inputs }: Pick<HostOperation, "inputs">): boolean {
+function needsNoCopy(path: string, { inputs }: Pick<HostOperation, "inputs">): boolean {
     return isMadeByK0s(path, inputs.dataDir) || path in inputs.files;
 }
 
@@ -144,7 +144,7 @@ async function judge(
     reference: FileReference,
     seen: ReadonlyMap<string, BothSides>,
 ): Promise<Buffer | undefined> {
-    const { operation, chosenHere, found, deadline } = survey;
+    const { operation, ownConfigPaths, found, deadline } = survey;
     const { path, use } = reference;
     // k0s generated the file in the helper's data directory, but this node uses a different directory.
     if (isMadeByK0s(path, operation.cluster.helperFacts.dataDir)) {
@@ -154,18 +154,18 @@ async function judge(
     const sides = seen.get(path);
     if (sides === undefined) return undefined;
     if (use === "output") {
-        judgeOutput(path, seen, found);
+        planOutput(path, seen, found);
         planEmptyLog(survey, path, sides);
         return undefined;
     }
     const { helper, target } = sides;
     if (target.kind === "directory" || target.kind === "other") {
-        if (helper.kind === "file" && !chosenHere.has(path)) found.different.push(reference);
+        if (helper.kind === "file" && !ownConfigPaths.has(path)) found.different.push(reference);
         return undefined;
     }
-    if (keepsItsOwn(survey, path, sides)) return operation.target.readFile(path, deadline);
-    if (helper.kind === "file") return judgeFile(survey, reference, sides);
-    judgeNoFile(reference, helper, seen, found);
+    if (keepsExistingFile(survey, path, sides)) return operation.target.readFile(path, deadline);
+    if (helper.kind === "file") return planFile(survey, reference, sides);
+    planNonFile(reference, helper, seen, found);
     return undefined;
 }
 
@@ -173,12 +173,16 @@ async function judge(
  * The target keeps its existing file if the helper has none, or if the node's own `k0sConfig` refers to that unmanaged
  * file.
  */
-function keepsItsOwn({ operation, chosenHere }: Survey, path: string, { helper, target }: BothSides): boolean {
+function keepsExistingFile(
+    { operation, ownConfigPaths }: Survey,
+    path: string,
+    { helper, target }: BothSides,
+): boolean {
     if (target.kind !== "file") return false;
-    return helper.kind !== "file" || (chosenHere.has(path) && !isOurs(operation, path));
+    return helper.kind !== "file" || (ownConfigPaths.has(path) && !isOurs(operation, path));
 }
 
-async function judgeFile(
+async function planFile(
     { operation, found, deadline }: Survey,
     reference: FileReference,
     { helper, target }: BothSides,
@@ -187,9 +191,9 @@ async function judgeFile(
     const content = await readOnHelper(operation, STAGE, path, deadline);
     const { mode, user, group } = helper;
     const isThere = target.kind === "file" && target.sha256 === helper.sha256;
-    const isPutByUs = isOurs(operation, path);
-    if (target.kind === "file" && !isThere && !isPutByUs) found.different.push(reference);
-    else if (!isThere || isPutByUs) {
+    const isManaged = isOurs(operation, path);
+    if (target.kind === "file" && !isThere && !isManaged) found.different.push(reference);
+    else if (!isThere || isManaged) {
         found.needed.push(path);
         found.copy.push({ path, mode, user, group, content: isThere ? undefined : content });
     }
@@ -197,7 +201,7 @@ async function judgeFile(
 }
 
 /** Handles a path that is a regular file on neither host. */
-function judgeNoFile(
+function planNonFile(
     reference: FileReference,
     helper: FileFacts,
     seen: ReadonlyMap<string, BothSides>,
@@ -218,7 +222,7 @@ function judgeNoFile(
  * deletes k0s's users, which may get other UIDs next time. An API server that cannot append to its audit log does not
  * start.
  */
-function judgeOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: Findings): void {
+function planOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: Findings): void {
     found.needed.push(path);
     for (const at of [directoryOf(path), path]) {
         const { helper, target } = seen.get(at) ?? {};
@@ -274,7 +278,7 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
     }
 }
 
-function withoutDoubles(directories: readonly OwnedPath[]): OwnedPath[] {
+function uniqueDirectories(directories: readonly OwnedPath[]): OwnedPath[] {
     const first = new Map<string, OwnedPath>();
     for (const directory of directories) if (!first.has(directory.path)) first.set(directory.path, directory);
     return [...first.values()].sort((a, b) => a.path.split("/").length - b.path.split("/").length);

@@ -8,7 +8,7 @@ import { splitCommandLine } from "../../adapters/host/unit-command";
 import {
     type CopyPlan,
     isOurs,
-    lookAtBoth,
+    inspectBothHosts,
     missingDirectories,
     type PlannedFile,
     putCopies,
@@ -86,7 +86,7 @@ async function planFiles(
     const { dataDir } = operation.cluster.helperFacts;
     const named = texts.flatMap(filesInUnit).filter((path) => !isMadeByK0s(path, dataDir));
     const paths = [...new Set([...named, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE);
-    const seen = await lookAtBoth(operation, [...paths, ETCD_MAINTENANCE], deadline);
+    const seen = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE], deadline);
     const files: PlannedFile[] = [];
     for (const path of paths) {
         const sides = seen.get(path);

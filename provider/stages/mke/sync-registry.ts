@@ -12,7 +12,7 @@ import {
     type BothSides,
     type CopyPlan,
     isOurs,
-    lookAtBoth,
+    inspectBothHosts,
     missingDirectories,
     type PlannedFile,
     putCopies,
@@ -139,7 +139,7 @@ async function planCopies(
     paths: readonly string[],
     deadline: Deadline,
 ): Promise<{ readonly plan: CopyPlan; readonly kept: readonly string[] }> {
-    const seen = await lookAtBoth(operation, paths, deadline);
+    const seen = await inspectBothHosts(operation, paths, deadline);
     const files: PlannedFile[] = [];
     const kept: string[] = [];
     for (const path of paths) {
@@ -173,7 +173,7 @@ async function putGivenCa(
     if (inputs.registry.caCertificate === undefined || registry === undefined) return undefined;
     const path = `${directory}/${registry}/ca.crt`;
     if ((await target.exists(path, deadline)) && !isOurs(operation, path)) return `${path} already exists`;
-    const seen = await lookAtBoth(operation, [path], deadline);
+    const seen = await inspectBothHosts(operation, [path], deadline);
     const directories = [...seen.values()]
         .filter(({ target: { kind }, target: { path: at } }) => kind === "absent" && at !== path)
         .map(({ target: { path: at } }) => ({ path: at, mode: 0o755, user: "root", group: "root" }));

@@ -6,19 +6,19 @@ import { type Machine, newProgress } from "../operation";
 import { commandDeadline } from "../timing";
 
 /** Differs from the staging path of an upgrade, because a reset deletes that path. */
-function besidePath({ inputs }: Machine): string {
+function restoreStagingPath({ inputs }: Machine): string {
     return `${inputs.k0s.installPath}.pulumi-mke-restore`;
 }
 
 export async function stageBesideRunning(machine: Machine, version: string): Promise<void> {
     const { inputs, target } = machine;
     if ((await target.k0sVersion(inputs.k0s.installPath, commandDeadline())) === version) return;
-    const k0s = { ...inputs.k0s, installPath: besidePath(machine) };
+    const k0s = { ...inputs.k0s, installPath: restoreStagingPath(machine) };
     await stageFirstBinary({ ...machine, inputs: { ...inputs, k0s }, progress: newProgress() }, version);
 }
 
 export async function takeStagedBinary(machine: Machine, version: string): Promise<void> {
     const { inputs, target } = machine;
-    if ((await target.k0sVersion(besidePath(machine), commandDeadline())) !== version) return;
-    await target.moveFile(besidePath(machine), inputs.k0s.installPath, commandDeadline());
+    if ((await target.k0sVersion(restoreStagingPath(machine), commandDeadline())) !== version) return;
+    await target.moveFile(restoreStagingPath(machine), inputs.k0s.installPath, commandDeadline());
 }

@@ -69,7 +69,7 @@ export const giveEnvironment = onlyWhere(
 );
 
 /** Removes the environment with the node. In a shared file, only pulumi-mke's line is removed. */
-export async function takeEnvironment(machine: Machine, deadline: Deadline): Promise<void> {
+export async function removeEnvironment(machine: Machine, deadline: Deadline): Promise<void> {
     const { change } = await planEnvironment(machine, {}, deadline);
     for (const file of change) await putContent(machine, file, deadline);
 }

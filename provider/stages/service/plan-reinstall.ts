@@ -80,7 +80,12 @@ export async function planReinstall(
         back:
             left === undefined
                 ? [...back.config, ...back.environment, ...back.unit]
-                : await wayBack(operation, { given: settings, lastGood: { ...lastGood, variables } }, back, deadline),
+                : await planSettingsRollback(
+                      operation,
+                      { given: settings, lastGood: { ...lastGood, variables } },
+                      back,
+                      deadline,
+                  ),
         settings,
         notes: [
             ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
@@ -93,7 +98,7 @@ export async function planReinstall(
  * Reconstructs the file contents for a rollback from `lastGood`. The current files may be untested ones from a killed
  * run, whose originals are lost. If they were already rolled back, they are used as they are (`found`).
  */
-async function wayBack(
+async function planSettingsRollback(
     operation: HostOperation,
     { given, lastGood }: { readonly given: readonly NodeSettings[]; readonly lastGood: KnownSettings },
     found: Readonly<Record<"config" | "unit" | "environment", readonly FileContent[]>>,

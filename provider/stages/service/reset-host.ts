@@ -6,7 +6,7 @@ import { unlabelSelinux } from "../files/label-selinux";
 import { putOn } from "../record-operation";
 import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { takeEnvironment } from "./environment";
+import { removeEnvironment } from "./environment";
 import { handleReport, resetScope } from "./reset-scope";
 import { removeUpgradeFiles } from "../upgrade/binary";
 
@@ -92,7 +92,7 @@ async function removeManagedFiles(machine: Machine, deadline: Deadline): Promise
     let left: readonly string[] = [];
     if (put !== undefined) {
         await unlabelSelinux(machine, deadline);
-        if (put.files.includes(ENVIRONMENT_PATH)) await takeEnvironment(machine, deadline);
+        if (put.files.includes(ENVIRONMENT_PATH)) await removeEnvironment(machine, deadline);
         const innerFirst = [...put.directories].sort((a, b) => b.length - a.length);
         left = await target.material.remove(put.files, [...innerFirst, ...EMPTIED], deadline);
     }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline } from "../../../provider/basics/deadline";
-import { giveEnvironment, takeEnvironment, writeEnvironment } from "../../../provider/stages/service/environment";
+import { giveEnvironment, removeEnvironment, writeEnvironment } from "../../../provider/stages/service/environment";
 import { blankHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { scene, type SceneOptions } from "../../world/support/fake-operation";
@@ -50,7 +50,7 @@ describe("the environment of a service", () => {
         files.set(SETTINGS, theirs);
         await writeEnvironment(operation);
         assert.ok(files.has(FILE) && files.get(SETTINGS) !== theirs);
-        await takeEnvironment(operation, Deadline.afterSeconds(60));
+        await removeEnvironment(operation, Deadline.afterSeconds(60));
         assert.deepEqual([...files], [[SETTINGS, theirs]]);
     });
 
