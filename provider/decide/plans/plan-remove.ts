@@ -1,40 +1,40 @@
 import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { kindOf } from "../../model/inputs";
+import { refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { hasHeartbeat, type Life, lifeOf } from "../state/alive";
 import { describeMember } from "../state/cluster-health";
-import { refuseUnconfirmedKubeletRoot } from "../host/directories";
-import { type Course, toPlan } from "./course";
-import { explainedBy } from "./explained";
 import { leaveWasOurs, type VerdictReport } from "../state/etcd-verdict";
 import { isOurs } from "../state/identity";
-import { cellFor } from "../tables/matrix";
-import { orderOf } from "../tables/matrix-steps";
 import { hasHost, nodeObject, subjectAddresses } from "../state/own-objects";
+import { isOfAnotherCluster } from "../state/scenario";
+import { refuseUnprovenEtcd } from "../state/silent-etcd";
+import { isOfAnotherMachine } from "../state/successor";
+import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
+import { isOwnMember } from "../state/whose-member";
+import { cellFor, type RemoveSteps } from "../tables/matrix";
+import { orderOf } from "../tables/matrix-steps";
+import { type Course, toPlan } from "./course";
+import { checkClaim } from "./plan-claim";
 import {
     describeHealth,
     describeRefusedCell,
     interruptedOperation,
     isRemoving,
-    look,
     type Look,
+    look,
     refuseCell,
     refuseUnlisted,
     refuseWrongHost,
     removalOf,
     topicOf,
     verdictOf,
+    wasThereBefore,
 } from "./plan-common";
-import type { LeaveAlone, RemovalSituation, RemovePlan, AddSituation } from "./plan-types";
+import type { AddSituation, LeaveAlone, RemovalSituation, RemovePlan } from "./plan-types";
 import { mayRemove } from "./quorum";
 import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "./refusal";
-import { checkClaim } from "./plan-claim";
-import { refuseUnprovenEtcd } from "../state/silent-etcd";
 import { accessWithout, strandedWorkers } from "./stranded";
-import { isOfAnotherCluster } from "../state/scenario";
-import { isOfAnotherMachine } from "../state/successor";
-import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
-import { isOwnMember } from "../state/whose-member";
 
 /**
  * Plans a removal, or refuses it. Checks, in order: ownership, machine, role, second cluster, scenario, verdict, matrix cell, quorum,
@@ -251,4 +251,20 @@ function refuseStranding(situation: RemovalSituation, { verdict }: Course): Refu
         passesWithOthers: true,
         advice: NOT_BEGUN_ADVICE,
     };
+}
+
+/** The remaining etcd steps, if the operation's record accounts for the existing member and EtcdMember. */
+function explainedBy(
+    record: OperationRecord,
+    { verdict, member, object }: VerdictReport,
+): Pick<RemoveSteps, "leave" | "deleteObject"> | undefined {
+    if (member !== undefined) {
+        const isAdded = record.kind !== "remove" && !wasThereBefore(record, member);
+        const isOurs = isRemoving(record, member.id) || isAdded;
+        return isOurs ? { leave: "leave", deleteObject: true } : undefined;
+    }
+    if (object !== undefined) {
+        return isRemoving(record, object.memberId) ? { leave: "none", deleteObject: true } : undefined;
+    }
+    return verdict === "VerdictClean" ? { leave: "none", deleteObject: false } : undefined;
 }

@@ -1,29 +1,30 @@
+import { memberAt, normalAddress, shareAddress } from "../../model/addresses";
 import { memberIdIn } from "../../model/cluster";
-import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE } from "../../model/turn";
-import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
-import type { RepairAction } from "../tables/mending";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf, type NodeKind } from "../../model/inputs";
-import { isWobble } from "../state/cluster-health";
-import type { VerdictReport } from "../state/etcd-verdict";
+import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
+import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE } from "../../model/turn";
+import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 import { differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
+import { isWobble } from "../state/cluster-health";
+import type { VerdictReport } from "../state/etcd-verdict";
 import { isOtherMachine, markerOf } from "../state/identity";
-import { needsVerdict, type Scenario } from "../tables/matrix";
 import { refuseMovedController } from "../state/moved-controller";
 import { forOtherMachine } from "../state/other-machine";
-import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
 import { awaitsNetwork, describeNotReady } from "../state/readiness";
 import { failRenamed } from "../state/renamed";
+import { runsWorker } from "../state/role";
+import { isDown, isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
+import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
+import { needsVerdict, type Scenario } from "../tables/matrix";
+import { isMending, type RepairAction } from "../tables/mending";
+import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
+import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
 import { marksRepair } from "./repair-marks";
 import { etcdDrift, failingAs, merge, QUIET, type Repair, type RepairSituation } from "./repair-plan";
-import { withRedirect } from "./repair-stranded";
-import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
-import { runsWorker } from "../state/role";
-import { isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
-import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
-import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
+import { usesGoneController } from "./stranded";
 
 export type { Repair, RepairSituation } from "./repair-plan";
 
@@ -167,4 +168,30 @@ function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): s
     const node = nodeOf(host, cluster, nodeName);
     if (node === undefined || isWobble(node, cluster.now)) return [];
     return waitFor === "registered" && awaitsNetwork(node) ? [] : [describeNotReady(node)];
+}
+
+/**
+ * Extends the repair of a worker whose kubelet must use another controller: because the run is going to remove its own (safety.md 20),
+ * or because that one is unhealthy or gone and the worker is down, so that waiting or restarting cannot help.
+ */
+function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
+    const { role, host, cluster, apiAccess, departing = [] } = situation;
+    const { apiServer = "" } = host;
+    const action = repair.action === "nothing" ? "wait-ready" : repair.action;
+    if (role !== "worker" || !isMending(action) || !URL.canParse(apiServer)) return repair;
+
+    const { hostname, port } = new URL(apiServer);
+    const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };
+    const isUnhealthy = memberAt(cluster.members, lostServer.host)?.health === "unhealthy";
+    // A node-local balancer starts only once k0s has reached a controller, and after a restore it knows none.
+    const unit = unitOf(host);
+    const isStuck = apiAccess === "node-local" && unit !== undefined && isStarting(unit);
+    const isLost =
+        isDown(scenario) &&
+        (isUnhealthy || usesGoneController({ ...situation, apiAccess: isStuck ? "controllers" : apiAccess }));
+    const hasSuccessor = apiAccess === "controllers" && !shareAddress(cluster.helper.addresses, departing);
+    if (!isLost && !(hasSuccessor && shareAddress([lostServer.host], departing))) return repair;
+    const why = isLost ? "is not a healthy controller" : "this run removes";
+    const drift = [`its kubelet uses the API server ${apiServer}, which ${why}`, ...repair.drift];
+    return { ...repair, action, lostServer, drift, ...(!isDown(scenario) && { isPreventive: true }) };
 }

@@ -3,26 +3,26 @@
  * an earlier failure is considered.
  */
 import { defined } from "../../basics/defined";
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
-import type { HostFacts } from "../../model/host";
-import { CORDON_ANNOTATION } from "../host/names";
-import { isServing } from "../state/dead";
-import { droppedAmong } from "../state/departing";
-import { belongingTo, notJoined, type Surroundings } from "../state/joined";
-import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
-import { isOtherMachine } from "../state/identity";
 import { shortList } from "../../basics/text";
 import { shareAddress } from "../../model/addresses";
-import { kindOf } from "../../model/inputs";
+import { type Cascade, describeShortfall, FEWER_MACHINES } from "../../model/cascade";
+import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import type { DeleteInRun } from "../../model/handover";
+import type { HostFacts } from "../../model/host";
+import { kindOf, type Role } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode, Failure } from "../../model/manifest";
 import { partsOf, urnOf } from "../../model/owner";
 import { END_DELIBERATELY } from "../../model/refusals";
-import { refuseCascade } from "./cascade";
-import { type Refusal, refuse } from "./refusal";
 import { unfinishedWork } from "../../model/turn";
+import { CORDON_ANNOTATION } from "../host/names";
+import { isServing } from "../state/dead";
+import { droppedAmong } from "../state/departing";
+import { isOtherMachine } from "../state/identity";
+import { belongingTo, notJoined, type Surroundings } from "../state/joined";
+import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { namedSuccessors, nodeOf } from "../workloads/successors";
-import type { DeleteInRun } from "../../model/handover";
+import { type Refusal, refuse } from "./refusal";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
@@ -216,4 +216,30 @@ function nameOf({ owner }: Failure): string {
 
 function guard(what: string, advice: string): Refusal {
     return { ...refuse(what, [], "still-declared"), advice, stands: true };
+}
+
+const AT_THE_DELETE =
+    "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
+
+/**
+ * Limits how many healthy nodes may be removed before Pulumi replaces their machines (safety.md 32). Counts in the live
+ * cluster, so that nodes removed by an earlier run also count against the limit.
+ */
+function refuseCascade(
+    { role, lifecycle }: Pick<DepartingNode, "lifecycle"> & { readonly role: Role },
+    cascade: Cascade | undefined,
+    cluster: ClusterFacts,
+): Refusal | undefined {
+    if (cascade === undefined) return undefined;
+    const { minimum, keys = [], leaving } = cascade;
+    const pool = new Set(keys.map((key) => `${lifecycle?.component ?? ""}${key}`));
+    const staying =
+        role === "worker"
+            ? recordedWorkers(cluster).filter(
+                  ({ owner, token }) => pool.has(owner) && !leaving.some((one) => one.token === token),
+              )
+            : cluster.members.filter(({ id }) => !leaving.some(({ memberId }) => memberId === memberIdToHex(id)));
+    if (staying.length >= minimum) return undefined;
+    const what = describeShortfall(kindOf(role), staying.length, minimum);
+    return { ...refuse(what, [], "replacement-refused"), advice: `${FEWER_MACHINES} ${AT_THE_DELETE}`, stands: true };
 }

@@ -1,14 +1,16 @@
+import type { ClusterFacts } from "../../model/cluster";
+import type { HostFacts, HostMarker } from "../../model/host";
 import { kindOf } from "../../model/inputs";
+import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import { type Checked, refuseVersions } from "../plans/first-checks";
 import { hasScheduledWork } from "../plans/plan-turn";
-import { disrupts } from "../plans/sequence";
 import type { Succession } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
-import { asAdopted } from "../state/as-adopted";
+import { disrupts } from "../plans/sequence";
 import { markerOf, whichCluster } from "../state/identity";
 import { refuseRenamingRestart } from "../state/renamed";
-import { hasK0sData, unitOf } from "../state/scenario";
+import { hasK0sData, isNodeOf, unitOf } from "../state/scenario";
 import { type AddOnHost, decideAdd, decideSuccession, isJoin } from "./add";
 import type { Edit } from "./changes";
 import type { Facts } from "./facts";
@@ -95,5 +97,26 @@ export function afterFirstChecks(
         lookAgain,
         create: beginAdd(create),
         known: known && { ...known, update: beginUpdate(known.update) },
+    };
+}
+
+/** Facts as they would be once a resource with this owner and token had adopted the node, which changes nothing but its marks. */
+function asAdopted(
+    host: HostFacts,
+    cluster: ClusterFacts,
+    marks: Pick<HostMarker, "owner" | "token" | "role" | "nodeName">,
+): { readonly host: HostFacts; readonly cluster: ClusterFacts } {
+    const { machineId } = host;
+    const annotations = { [OWNER_ANNOTATION]: marks.owner, [TOKEN_ANNOTATION]: marks.token };
+    return {
+        host: { ...host, marker: { version: 1, ...marks, machineId, clusterId: cluster.helper.clusterId } },
+        cluster: {
+            ...cluster,
+            nodes: cluster.nodes.map((node) =>
+                node.name === marks.nodeName && isNodeOf(host, node)
+                    ? { ...node, annotations: { ...node.annotations, ...annotations } }
+                    : node,
+            ),
+        },
     };
 }
