@@ -68,7 +68,7 @@ export class Simulation {
     private user: string | undefined;
     private readonly bastionKey: string;
     private readonly log: EventLog;
-    private readonly api = new ApiServers(() => this.world);
+    readonly api = new ApiServers(() => this.world);
     private readonly etcd = new EtcdServers(() => this.world);
     private readonly sshServers = new Map<SimHost, { readonly key: string; readonly server: SshServer }>();
     private readonly direct = new Map<SimHost, Server>();

@@ -13,7 +13,7 @@ import {
 } from "..";
 import { isReady } from "../k0s/kubelet";
 import { serveObjects } from "../servers/api-objects";
-import { matches, parseTarget } from "../servers/api-request";
+import { matcherOf, parseTarget } from "../servers/api-request";
 
 describe("a simulated application", () => {
     let sim: Simulation;
@@ -124,7 +124,7 @@ describe("a simulated application", () => {
         const matching = ["app=web", "app!=db", "app in (db, web),!tier", "tier notin (a)", "app"];
         const all = [...matching, "app=db", "app notin (db,web)", "!app", "app,tier"];
         assert.deepEqual(
-            all.filter((labelSelector) => matches(object, new URLSearchParams({ labelSelector }))),
+            all.filter((labelSelector) => matcherOf(new URLSearchParams({ labelSelector }))(object)),
             matching,
         );
     });

@@ -1,5 +1,5 @@
 import type { SimCluster } from "../k0s/cluster";
-import { type KubeObject, type Resource, RESOURCES, type StoreChange } from "../model/store";
+import { type KubeObject, type ObjectMeta, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import { TIMING } from "../timing";
 import { App } from "./app";
 import { type AppOptions, hasLabels, type Labels, nodeOf } from "./manifests";
@@ -9,6 +9,10 @@ import type { AppPod } from "./pod";
 export class Applications {
     readonly all: App[] = [];
     private readonly labels = new Map<string, Labels>();
+    /** Applications that need no reconciliation until they or one of these Nodes change. A large cluster has thousands. */
+    private readonly settled = new Map<App, readonly string[]>();
+    private readonly byName = new Map<string, App[]>();
+    private nodeStates = new Map<string, string>();
     private isStarted = false;
     private isQueued = false;
 
@@ -20,6 +24,7 @@ export class Applications {
             this.start();
             const app = new App(this.cluster, options);
             this.all.push(app);
+            this.byName.set(options.name, [...(this.byName.get(options.name) ?? []), app]);
             app.reconcile(this.cluster.store.list(RESOURCES.nodes), true);
             return app;
         });
@@ -33,7 +38,7 @@ export class Applications {
     }
 
     find({ metadata }: KubeObject): { readonly app: App; readonly pod: AppPod } | undefined {
-        for (const app of this.all) {
+        for (const app of this.ownersOf(metadata)) {
             const pod = app.pods.find(({ object }) => object.metadata.uid === metadata.uid);
             if (pod !== undefined) return { app, pod };
         }
@@ -62,6 +67,7 @@ export class Applications {
     }
 
     private changed(resource: Resource, object: KubeObject, change: StoreChange): void {
+        for (const app of this.ownersOf(object.metadata)) this.settled.delete(app);
         const found = resource === RESOURCES.pods ? this.find(object) : undefined;
         if (found !== undefined) {
             found.pod.object = object;
@@ -86,6 +92,35 @@ export class Applications {
                 );
         }
         const nodes = store.list(RESOURCES.nodes);
-        for (const app of this.all) app.reconcile(nodes);
+        this.wakeOnChanged(nodes);
+        for (const app of this.all) {
+            if (this.settled.has(app)) {
+                app.fewest = Math.min(app.fewest, app.pods.length);
+                continue;
+            }
+            const revision = store.currentRevision;
+            app.reconcile(nodes);
+            const isIdle = store.currentRevision === revision && app.options.kind !== "DaemonSet";
+            if (isIdle && app.pods.every(({ isSettled }) => isSettled)) this.settled.set(app, app.nodes);
+        }
+    }
+
+    private wakeOnChanged(nodes: readonly KubeObject[]): void {
+        const before = this.nodeStates;
+        this.nodeStates = new Map(nodes.map((node) => [node.metadata.name, this.stateOf(node)]));
+        const changed = [...before.keys()].filter((name) => before.get(name) !== this.nodeStates.get(name));
+        if (changed.length === 0) return;
+        for (const [app, names] of this.settled)
+            if (names.some((name) => changed.includes(name))) this.settled.delete(app);
+    }
+
+    /** Everything about a Node that a running pod depends on. */
+    private stateOf({ metadata }: KubeObject): string {
+        const { running, host } = this.cluster.kubelets.get(metadata.name) ?? {};
+        return [metadata.resourceVersion, running, host?.name, host?.powered, host?.boots, host?.kubeletName].join();
+    }
+
+    private ownersOf({ labels }: ObjectMeta): readonly App[] {
+        return this.byName.get(labels?.["app"] ?? "") ?? [];
     }
 }

@@ -31,6 +31,12 @@ export class AppPod {
         return isActive(this.object) && this.hasStarted;
     }
 
+    /** `sync` has nothing to do until the pod, its Node or its host changes. */
+    get isSettled(): boolean {
+        const kubelet = this.cluster.kubelets.get(nodeOf(this.object) ?? "");
+        return this.serves && this.isHealthy && this.since.size === 0 && kubelet?.host === this.container?.host;
+    }
+
     /** A container outlives a restart of k0s, but not a reboot or a reset. */
     private get runs(): boolean {
         const { host, boots } = this.container ?? {};

@@ -103,6 +103,8 @@ export type StoreChange = "created" | "changed" | "deleted";
 /** The objects of one cluster, with one revision for all, as etcd has it. */
 export class ObjectStore {
     private readonly objects = new Map<string, KubeObject>();
+    /** The same objects by kind, and by kind and namespace. */
+    private readonly collections = new Map<string, Map<string, KubeObject>>();
     private revision = 100;
 
     constructor(
@@ -120,10 +122,13 @@ export class ObjectStore {
         return this.objects.get(keyOf(resource, name, namespace));
     }
 
-    list(resource: Resource, namespace?: string): KubeObject[] {
+    list(resource: Resource, namespace?: string, matches?: (object: KubeObject) => boolean): KubeObject[] {
         const prefix = namespace === undefined ? `${resource.plural}/` : `${resource.plural}/${namespace}/`;
-        const keys = [...this.objects.keys()].filter((key) => key.startsWith(prefix)).sort();
-        return keys.map((key) => this.objects.get(key) as KubeObject);
+        const keys: string[] = [];
+        this.collections.get(prefix)?.forEach((object, key) => {
+            if (matches?.(object) !== false) keys.push(key);
+        });
+        return keys.sort().map((key) => this.objects.get(key) as KubeObject);
     }
 
     /** As it is now, and stays. */
@@ -135,7 +140,7 @@ export class ObjectStore {
 
     /** Takes over the objects of another store, without reporting changes. */
     load(other: ObjectStore): void {
-        for (const [key, object] of other.objects) this.objects.set(key, structuredClone(object));
+        for (const [key, object] of other.objects) this.put(key, structuredClone(object));
         this.revision = other.revision;
     }
 
@@ -158,7 +163,7 @@ export class ObjectStore {
                 generation: 1,
             },
         };
-        this.objects.set(keyOf(resource, created.metadata.name, created.metadata.namespace), created);
+        this.put(keyOf(resource, created.metadata.name, created.metadata.namespace), created);
         this.onChange(resource, created, "created");
         return created;
     }
@@ -182,7 +187,7 @@ export class ObjectStore {
                 resourceVersion: this.nextRevision(),
             },
         };
-        this.objects.set(keyOf(resource, name, namespace), changed);
+        this.put(keyOf(resource, name, namespace), changed);
         this.onChange(resource, changed, "changed");
         return changed;
     }
@@ -202,9 +207,23 @@ export class ObjectStore {
         const key = keyOf(resource, name, namespace);
         const object = this.objects.get(key);
         if (object === undefined) return;
-        this.objects.delete(key);
+        for (const map of this.mapsOf(key)) map.delete(key);
         this.nextRevision();
         this.onChange(resource, object, "deleted");
+    }
+
+    private put(key: string, object: KubeObject): void {
+        for (const map of this.mapsOf(key)) map.set(key, object);
+    }
+
+    private mapsOf(key: string): Map<string, KubeObject>[] {
+        const collections = [...key.matchAll(/\//g)].map(({ index }) => {
+            const prefix = key.slice(0, index + 1);
+            const collection = this.collections.get(prefix) ?? new Map<string, KubeObject>();
+            this.collections.set(prefix, collection);
+            return collection;
+        });
+        return [this.objects, ...collections];
     }
 
     private nextRevision(): string {

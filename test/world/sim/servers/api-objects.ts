@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { SimCluster } from "../k0s/cluster";
 import { apiVersionOf, type KubeObject, RESOURCES } from "../model/store";
-import { type ApiRequest, type ApiResponse, type ApiTarget, matches, StatusError } from "./api-request";
+import { type ApiRequest, type ApiResponse, type ApiTarget, matcherOf, StatusError } from "./api-request";
 import { applyPatch } from "./patch";
 
 interface Preconditions {
@@ -78,7 +78,7 @@ function listed(
     { resource, namespace }: Pick<ApiTarget, "resource" | "namespace">,
     query: URLSearchParams,
 ): Leftover {
-    const items = store.list(resource, namespace).filter((object) => matches(object, query));
+    const items = store.list(resource, namespace, matcherOf(query));
     return { revision: String(store.currentRevision), items };
 }
 

@@ -69,24 +69,33 @@ function customResource({ spec }: KubeObject, group: string, version: string, pl
     return { group, version, plural, kind, namespaced: spec?.["scope"] === "Namespaced", custom: true };
 }
 
-/** Whether the object matches the query's label and field selectors. */
-export function matches(object: KubeObject, query: URLSearchParams): boolean {
-    return (
-        selects(query.get("labelSelector"), (key) => object.metadata.labels?.[key]) &&
-        selects(query.get("fieldSelector"), (key) => fieldOf(object, key) ?? "")
-    );
+type Matcher = (object: KubeObject) => boolean;
+type Getter = (object: KubeObject) => unknown;
+
+/** Compiles the query's label and field selectors. */
+export function matcherOf(query: URLSearchParams): Matcher {
+    const terms = [
+        ...termsOf(query.get("labelSelector"), (key) => (object) => object.metadata.labels?.[key]),
+        ...termsOf(query.get("fieldSelector"), fieldGetter),
+    ];
+    return (object) => terms.every((matches) => matches(object));
 }
 
-function selects(selector: string | null, valueOf: (key: string) => unknown): boolean {
-    return (selector?.match(/(?:\([^)]*\)|[^,])+/g) ?? []).every((term) => {
+function termsOf(selector: string | null, getterOf: (key: string) => Getter): Matcher[] {
+    return (selector?.match(/(?:\([^)]*\)|[^,])+/g) ?? []).map((term) => {
         const parts = /^(!?)([\w./-]+)(?:\s*(==?|!=| in | notin )\s*\(?([^()]*)\)?)?$/.exec(term.trim());
         if (parts === null) throw new StatusError(400, "BadRequest", `unable to parse requirement: ${term}`);
-        const [, not, key = "", operator, values = ""] = parts;
-        if (operator === undefined) return (valueOf(key) === undefined) === (not === "!");
-        return values.split(",").some((value) => value.trim() === valueOf(key)) !== /!|not/.test(operator);
+        const [, not, key = "", operator, list = ""] = parts;
+        const valueOf = getterOf(key);
+        if (operator === undefined) return (object) => (valueOf(object) === undefined) === (not === "!");
+        const values: unknown[] = list.split(",").map((value) => value.trim());
+        const isNegated = /!|not/.test(operator);
+        return (object) => values.includes(valueOf(object)) !== isNegated;
     });
 }
 
-function fieldOf(object: unknown, path: string): unknown {
-    return path.split(".").reduce((at, step) => (at as Record<string, unknown> | undefined)?.[step], object);
+function fieldGetter(path: string): Getter {
+    const steps = path.split(".");
+    return (object) =>
+        steps.reduce<unknown>((at, step) => (at as Record<string, unknown> | undefined)?.[step], object) ?? "";
 }

@@ -12,10 +12,12 @@ import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
 
 /** Times that the simulation stores in simulated time; clients compare their age with real clocks. */
-const TIME_FIELDS = new Set(["creationTimestamp", "deletionTimestamp", "lastTransitionTime", "lastHeartbeatTime"]);
+const TIME_FIELDS = /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime)":")([^"]*)/g;
 
 /** The Kubernetes API over HTTPS, for all simulated controllers. It never listens: connections are handed to it. */
 export class ApiServers {
+    /** Receives each request with the uncompressed body of its response. */
+    onResponse: ((request: HttpRequest, body: string) => void) | undefined;
     private readonly servers = new Map<SimHost, { readonly daemon: ControllerDaemon; readonly server: HttpsServer }>();
 
     constructor(private readonly world: () => World) {}
@@ -61,6 +63,7 @@ export class ApiServers {
                 "content-type": isText ? "text/plain" : "application/json",
                 date: new Date(this.wall(Date.now())).toUTCString(),
             };
+            this.onResponse?.(incoming, body);
             return { status, headers, body };
         } catch (error) {
             this.world().events.add("problem", `the simulated API failed: ${(error as Error).stack}`, {
@@ -135,12 +138,14 @@ export class ApiServers {
     private render(content: object): string {
         const { drift } = this.world().clock;
         const shown = (time: string): Date => new Date(this.wall(Date.parse(time) + drift));
-        return JSON.stringify(content, (key, value: unknown) => {
-            if (!TIME_FIELDS.has(key) || typeof value !== "string") return value;
-            return shown(value)
-                .toISOString()
-                .replace(/\.\d+Z$/, "Z");
-        });
+        return JSON.stringify(content).replace(
+            TIME_FIELDS,
+            (_, key: string, time: string) =>
+                key +
+                shown(time)
+                    .toISOString()
+                    .replace(/\.\d+Z$/, "Z"),
+        );
     }
 }
 
