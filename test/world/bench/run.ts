@@ -11,6 +11,7 @@ import { adoptNodes, readNodes } from "./nodes";
 import { overlaps } from "./overlap";
 import { callsOfPreview, startOfPreview } from "./preview";
 import { realHosts } from "./real";
+import { rollOut } from "./rollout";
 import { type Figure, notMeasured, tableOf } from "./table";
 import type { ClusterSize } from "./world";
 import { replaceDeadController } from "./dead-controller";
@@ -31,6 +32,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     pool: (options) => atEachSize(options, [500], (size) => previewPool(size, options.runs)),
     refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
     adopt: (options) => atEachSize(options, [300], adoptNodes),
+    rollout: (options) => rollOut(sizesOf(options, [30, 300])),
     copy: copyProgram,
     dead: replaceDeadController,
     files: async () => readHostsFiles(),
@@ -45,14 +47,18 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     },
 };
 
+function sizesOf({ workers, maxWorkers }: Options, defaults: readonly number[]): number[] {
+    return [...new Set((workers ?? defaults).map((size) => Math.min(size, maxWorkers)))];
+}
+
 async function atEachSize(
     options: Options,
     defaults: readonly number[],
     measure: (size: ClusterSize) => Promise<Figure[]>,
 ): Promise<Figure[]> {
-    const sizes = new Set((options.workers ?? defaults).map((workers) => Math.min(workers, options.maxWorkers)));
     const figures: Figure[] = [];
-    for (const workers of sizes) figures.push(...(await measure({ controllers: CONTROLLERS, workers })));
+    for (const workers of sizesOf(options, defaults))
+        figures.push(...(await measure({ controllers: CONTROLLERS, workers })));
     return figures;
 }
 

@@ -5,6 +5,7 @@ import type { HostMarker } from "../../../provider/model/host";
 import type { FoundOutputs } from "../../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../sim";
 import { takeNodeListings } from "../sim/servers/api-objects";
+import { padNode } from "./node-size";
 import { serve } from "./process";
 
 export interface ClusterSize {
@@ -30,10 +31,6 @@ export interface Cluster {
 }
 
 export type World = typeof world;
-
-/** What a kubelet that has run for a while reports, and who wrote which field. */
-const IMAGES = 30;
-const OWNED_FIELDS = 120;
 
 let sim: Simulation;
 
@@ -79,24 +76,7 @@ function settle(name: string): void {
     sim.host(name, { address: `127.77.${index >> 8}.${index & 255}` });
     if (name === "c1") sim.bootstrapController(name);
     else sim.addSettled(name, name.startsWith("c") ? "controller+worker" : "worker");
-    sim.cluster.store.update(RESOURCES.nodes, name, (node) => {
-        node.status = { ...node.status, images: Array.from({ length: IMAGES }, (_, i) => imageOf(i)) };
-        Object.assign(node.metadata, { managedFields: [managedFields()] });
-    });
-}
-
-function imageOf(index: number): object {
-    const name = `registry.example.com/team-${index}/service-${index}`;
-    return {
-        names: [`${name}@sha256:${"0123456789abcdef".repeat(4)}`, `${name}:v1.${index}.0`],
-        sizeBytes: 50_000_000,
-    };
-}
-
-function managedFields(): object {
-    const fields = Array.from({ length: OWNED_FIELDS }, (_, i) => [`f:example.com/field-${i}`, {}] as const);
-    const fieldsV1 = { "f:metadata": { "f:labels": { ".": {}, ...Object.fromEntries(fields) } } };
-    return { manager: "k0s", operation: "Update", apiVersion: "v1", fieldsType: "FieldsV1", fieldsV1 };
+    padNode(sim, name);
 }
 
 async function machine(name: string): Promise<Machine> {
