@@ -17,19 +17,19 @@ export interface Apis {
     readonly core: CoreV1Api;
     readonly apps: AppsV1Api;
     readonly certificates: CertificatesV1Api;
-    /** Answers JSON as it comes: microseconds and fields that no model knows are in it. */
+    /** Returns raw JSON, which keeps microseconds and fields that no model has. */
     readonly custom: CustomObjectsApi;
-    /** For every patch: without it, the body is sent as the other kind. */
+    /** Every patch needs one of these two options, which set its content type. */
     readonly mergePatch: CallOptions;
     readonly jsonPatch: CallOptions;
-    /** The text of an answer, for what is no object of the API, and for objects that are much larger than what is kept of them. */
+    /** Returns the response body. Used for health endpoints, and for large objects of which few fields are needed. */
     readonly get: (path: string) => Promise<string>;
 }
 
-/** It takes a while, and a preview contacts no cluster. */
+/** Loaded lazily, because it is slow to load and an offline preview does not need it. */
 export const loadKube = () => import("./client-node.mjs");
 
-/** Fails with KubeError where the server's answer is no success, and with the transport's own errors. */
+/** The APIs throw a KubeError for an unsuccessful status, and pass on the transport's errors. */
 export async function openApis(transport: Transport): Promise<Apis> {
     const library = await loadKube();
     const send = async (request: RequestContext): Promise<ResponseContext> => {
@@ -58,7 +58,7 @@ export async function openApis(transport: Transport): Promise<Apis> {
     };
 }
 
-/** Makes our error of an answer, so that client-node never makes its own: that one prints body and headers. */
+/** Throws a KubeError before client-node can throw its own error, which would print the body and the headers. */
 async function sendBy(transport: Transport, context: RequestContext): Promise<HttpResponse> {
     const { pathname, search } = new URL(context.getUrl());
     const request = {

@@ -8,39 +8,39 @@ import type { Transport } from "./transport";
 const NOT_FOUND = 404;
 const CONFLICT = 409;
 const GONE = 410;
-/** Typed lists of many big Nodes would block this process. */
+/** Parsing many large Nodes at once would block the event loop. */
 const PAGE_SIZE = 100;
 const LIST_ATTEMPTS = 5;
 
-/** What a list is asked with, besides its own parameters. */
+/** The pagination parameters of a list request. */
 export interface Page {
     readonly limit: number;
     readonly _continue?: string;
 }
 
-/** A model has `_continue`, the JSON of custom objects `continue`. */
+/** client-node's models name the token `_continue`; raw JSON names it `continue`. */
 export interface List<T> {
     readonly items: readonly T[];
     readonly metadata?: { readonly _continue?: string; readonly continue?: string };
 }
 
-/** Makes ours of an object as it came; throws where it is none. */
+/** Converts an object's raw JSON. Throws if it is malformed. */
 export type Parse<T> = (json: unknown) => T;
 
-/** As CustomObjectsApi wants it. */
+/** Identifies a resource type to CustomObjectsApi. */
 export interface CustomKind {
     readonly group: string;
     readonly version: string;
     readonly plural: string;
 }
 
-/** The calls of one client. client-node is loaded with the first of them. */
+/** Sends one client's requests. The first request loads client-node. */
 export class Calls {
     private apis: Promise<Apis> | undefined;
 
     constructor(private readonly transport: Transport) {}
 
-    /** Fails with KubeError for an answer that is no success, with the transport's own errors, and with nothing of client-node's. */
+    /** Throws a KubeError for an unsuccessful status, or the transport's error. client-node's errors never escape. */
     async ask<T>(call: (apis: Apis) => Promise<T>): Promise<T> {
         this.apis ??= openApis(this.transport);
         const apis = await this.apis;
@@ -51,18 +51,18 @@ export class Calls {
         }
     }
 
-    /** undefined: there is none. */
+    /** Returns undefined if the object does not exist. */
     find<T>(call: (apis: Apis) => Promise<T>): Promise<T | undefined> {
         return unless([NOT_FOUND], this.ask(call));
     }
 
-    /** Missing is fine and true; false when the preconditions do not hold. */
+    /** Returns false if the preconditions fail. A missing object counts as deleted. */
     async remove(call: (apis: Apis) => Promise<unknown>): Promise<boolean> {
         const removal = this.find(call).then(() => true);
         return (await unless([CONFLICT], removal)) ?? false;
     }
 
-    /** In pages. Where the version that they show is compacted away meanwhile, from the start again. */
+    /** Reads all pages. Starts over if etcd compacts their resourceVersion meanwhile. */
     async list<T>(page: (apis: Apis, page: Page) => Promise<List<T>>): Promise<readonly T[]> {
         const all = (): Promise<readonly T[]> => this.ask((apis) => allPages((one) => page(apis, one)));
         for (let attempt = 1; attempt < LIST_ATTEMPTS; attempt += 1) {
@@ -72,7 +72,7 @@ export class Calls {
         return all();
     }
 
-    /** The same at a path, without client-node's models: they take longer over many big objects than all else of a look. */
+    /** Like `list`, but skips client-node's models, whose deserialisation dominates the cost of a large list. */
     listAt<T>(path: string, parse: Parse<T>, query: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
         return this.list(async ({ get }, { limit, _continue }) => {
             const page = { ...query, limit: String(limit), ...(_continue !== undefined && { continue: _continue }) };
@@ -80,7 +80,7 @@ export class Calls {
         });
     }
 
-    /** In all namespaces, where it has any. None where the CRD is not installed (yet). */
+    /** Lists across all namespaces. Returns an empty list if the CRD is not installed. */
     async listCustom<T>(kind: CustomKind, parse: Parse<T>): Promise<readonly T[]> {
         const items = this.list(async ({ custom }, page) =>
             parsedList(await custom.listClusterCustomObject({ ...kind, ...page }), parse),
@@ -88,10 +88,10 @@ export class Calls {
         return (await unless([NOT_FOUND], items)) ?? [];
     }
 
-    /** Messages of others may quote what the server sent. */
+    /** Omits the message of a library's error, because it may quote the response. */
     private unreadable(error: unknown): ApiError {
-        const isOurs = error instanceof UnreadableError;
-        const kind = isOurs ? error.message : error instanceof Error ? error.name : typeof error;
+        const isSafeToPrint = error instanceof UnreadableError;
+        const kind = isSafeToPrint ? error.message : error instanceof Error ? error.name : typeof error;
         const what = `cannot parse the response (${kind})`;
         return new ApiError({ stage: "calling the Kubernetes API", host: this.transport.address, what });
     }
@@ -103,11 +103,11 @@ interface DeleteOptions {
     readonly preconditions: { readonly uid?: string; readonly resourceVersion?: string };
 }
 
-export function onlyWith(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
+export function withPreconditions(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
     return { kind: "DeleteOptions", apiVersion: "v1", preconditions };
 }
 
-/** undefined for the statuses that are an answer too. */
+/** Returns undefined if the call fails with one of these HTTP statuses. */
 export async function unless<T>(statuses: readonly number[], call: Promise<T>): Promise<T | undefined> {
     try {
         return await call;
@@ -117,7 +117,7 @@ export async function unless<T>(statuses: readonly number[], call: Promise<T>): 
     }
 }
 
-/** Of a list as it came. One without items would say that there are none. */
+/** Requires `items`, so that a malformed response is not mistaken for an empty list. */
 export function parsedList<T>(json: unknown, parse: Parse<T>): List<T> {
     const list = Fields.of(json);
     const next = list.inner("metadata").text("continue");

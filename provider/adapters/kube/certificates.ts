@@ -14,7 +14,7 @@ export class CertificateClient implements KubeCertificates {
         private readonly host: string,
     ) {}
 
-    /** The key is made here, and the cluster never sees it. The request is deleted again, however it ends. */
+    /** The private key is generated locally and never sent. The CertificateSigningRequest is always deleted afterwards. */
     async issue(subject: CertificateSubject, deadline: Deadline): Promise<ClientCertificate> {
         const { request, key } = await newRequest(subject);
         const name = `pulumi-mke-${randomUUID()}`;
@@ -28,9 +28,9 @@ export class CertificateClient implements KubeCertificates {
         await this.calls.ask(({ certificates }) => certificates.createCertificateSigningRequest({ body }));
         try {
             await this.approve(name);
-            return { cert: await this.signed(name, deadline), key };
+            return { cert: await this.waitForCertificate(name, deadline), key };
         } finally {
-            // Where that fails, the cluster itself does it within an hour.
+            // If the deletion fails, Kubernetes garbage-collects the request within an hour.
             const removal = this.calls.remove(({ certificates }) =>
                 certificates.deleteCertificateSigningRequest({ name }),
             );
@@ -47,7 +47,7 @@ export class CertificateClient implements KubeCertificates {
         );
     }
 
-    private signed(name: string, deadline: Deadline): Promise<string> {
+    private waitForCertificate(name: string, deadline: Deadline): Promise<string> {
         const { host } = this;
         return waitFor({
             stage: STAGE,
@@ -70,7 +70,7 @@ export class CertificateClient implements KubeCertificates {
     }
 }
 
-/** Its library takes most of a second to load, and is needed once a year. */
+/** Loads the X.509 library lazily, because that takes almost a second and certificates are rarely issued. */
 async function newRequest({ user, groups }: CertificateSubject): Promise<{ request: string; key: string }> {
     await import("reflect-metadata");
     const { PemConverter, Pkcs10CertificateRequestGenerator } = await import("@peculiar/x509");

@@ -1,6 +1,6 @@
 /**
- * What the adapter uses of `@kubernetes/client-node`. In `dist` the build puts the code itself in this file's place
- * (`build/bundle.mjs`): one file that loads in a tenth of the package's time, and of which users install nothing else.
+ * The parts of `@kubernetes/client-node` that the adapter uses. `build/bundle.mjs` replaces this file in `dist` with a bundle,
+ * which loads ten times faster than the package and saves users from installing it.
  */
 export {
     AppsV1Api,

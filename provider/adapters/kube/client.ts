@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import { ApiError } from "../../basics/errors";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostView } from "../host";
-import { Calls, type CustomKind, onlyWith, parsedList, unless } from "./calls";
+import { Calls, type CustomKind, withPreconditions, parsedList, unless } from "./calls";
 import { CertificateClient } from "./certificates";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
@@ -35,7 +35,7 @@ const KUBE_SYSTEM = { name: "kube-system" };
 const KUBE_SYSTEM_PATH = `/api/v1/namespaces/${KUBE_SYSTEM.name}`;
 const ETCD_MEMBERS: CustomKind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
 const CONTROL_NODES: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2", plural: "controlnodes" };
-/** Of the API's own, those whose models would lose something, or are not needed. */
+/** Built-in kinds that are read as raw JSON, because their models lose data or are not needed. */
 const LEASES: CustomKind = { group: "coordination.k8s.io", version: "v1", plural: "leases" };
 const CRDS: CustomKind = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" };
 const DYNAMIC_CONFIG = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";
@@ -48,16 +48,13 @@ const INVALID = 422;
 const DEFAULT_TIMEOUT = 10_000;
 
 export interface KubeOptions {
-    /** As seen from the host that the stream starts at. */
+    /** The API server's address, as seen from the SSH host. */
     readonly server: Server;
     /** Milliseconds for one call, dialling included; default 10 000. */
     readonly timeout?: number;
 }
 
-/**
- * Reads the controller's admin credentials and where its API server listens, and answers a client to that one. Nothing is
- * dialled yet.
- */
+/** Creates a client for a controller's own API server, from the credentials and configuration on its host. It connects lazily. */
 export async function connectKube(
     host: HostView,
     dataDir: string,
@@ -71,7 +68,7 @@ export async function connectKube(
     return openKube(host, credentials, { server: ownServer(nodeConfig, credentials.server), ...options });
 }
 
-/** The same with credentials at hand: other controllers accept them as well, they have the same CA. */
+/** Creates a client from known credentials. Every controller accepts them, because all share one CA. */
 export function openKube(via: HostView, credentials: KubeCredentials, options: KubeOptions): Kube {
     const { server, timeout = DEFAULT_TIMEOUT } = options;
     return new KubeClient(new KubeTransport(via, server, credentials, timeout));
@@ -143,7 +140,7 @@ class KubeClient implements Kube {
     }
 
     async deleteNode(name: string, uid: string): Promise<void> {
-        await this.calls.remove(({ core }) => core.deleteNode({ name, body: onlyWith({ uid }) }));
+        await this.calls.remove(({ core }) => core.deleteNode({ name, body: withPreconditions({ uid }) }));
     }
 
     async setUnschedulable(name: string, unschedulable: boolean, annotations: Annotations): Promise<void> {
@@ -158,7 +155,7 @@ class KubeClient implements Kube {
         await this.patchNode(name, { metadata: { labels } });
     }
 
-    /** Those that are there already are written back as the API has them: a model knows not all of their fields. */
+    /** Existing taints are written back from the raw JSON, because `NodeTaint` omits some of their fields. */
     async taintNode(name: string, taints: readonly NodeTaint[], resourceVersion: string): Promise<boolean> {
         const { spec } = await this.calls.ask(async ({ core }) => {
             const { body } = await core.readNodeWithHttpInfo({ name });
@@ -180,7 +177,7 @@ class KubeClient implements Kube {
 
     async evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction> {
         const { namespace, name, uid } = pod;
-        // looked at first: with another pod's UID the API server tries for 10 s before it answers (1.36.3, observed)
+        // Check the UID first: on a mismatch, the API server retries the eviction for 10 s (observed with 1.36.3).
         const found = await this.calls.find(({ core }) => core.readNamespacedPod({ namespace, name }));
         if (found?.metadata?.uid !== uid) return "gone";
         const deleteOptions = { ...defined({ gracePeriodSeconds }), preconditions: { uid } };
@@ -208,12 +205,12 @@ class KubeClient implements Kube {
         return this.calls.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG)) as unknown);
     }
 
-    /** No object where the CRD is not installed (yet). */
+    /** Returns an empty list if the CRD is not installed. */
     async etcdMembers(): Promise<readonly EtcdMemberObject[]> {
         return this.calls.listCustom(ETCD_MEMBERS, parseEtcdMember);
     }
 
-    /** Fails with code 409 when the object is another one by now; for custom resources the API server says 422. */
+    /** Fails with code 409 if the UID has changed. The API server itself reports 422 for custom resources. */
     async patchEtcdMember(name: string, uid: string, { leave, annotations }: EtcdMemberPatch): Promise<void> {
         const body = {
             metadata: { uid, ...defined({ annotations }) },
@@ -224,9 +221,9 @@ class KubeClient implements Kube {
                 custom.patchClusterCustomObject({ ...ETCD_MEMBERS, name, body }, mergePatch),
             );
         } catch (error) {
-            const isAnother =
+            const hasOtherUid =
                 error instanceof KubeError && error.code === INVALID && /metadata\.uid/.test(error.reason);
-            throw isAnother ? new KubeError(error.details, CONFLICT, error.reason, error.causes) : error;
+            throw hasOtherUid ? new KubeError(error.details, CONFLICT, error.reason, error.causes) : error;
         }
     }
 
@@ -254,9 +251,9 @@ class KubeClient implements Kube {
     }
 
     async leases(namespace: string, labelSelector?: string): Promise<readonly LeaseObject[]> {
-        const asked = { ...LEASES, namespace, ...defined({ labelSelector }) };
+        const request = { ...LEASES, namespace, ...defined({ labelSelector }) };
         return this.calls.list(async ({ custom }, page) =>
-            parsedList(await custom.listNamespacedCustomObject({ ...asked, ...page }), parseLease),
+            parsedList(await custom.listNamespacedCustomObject({ ...request, ...page }), parseLease),
         );
     }
 
@@ -279,7 +276,7 @@ class KubeClient implements Kube {
     }
 
     async deleteLease(namespace: string, name: string, resourceVersion?: string): Promise<boolean> {
-        const body = onlyWith(defined({ resourceVersion }));
+        const body = withPreconditions(defined({ resourceVersion }));
         return this.calls.remove(({ custom }) =>
             custom.deleteNamespacedCustomObject({ ...LEASES, namespace, name, body }),
         );
@@ -294,7 +291,7 @@ class KubeClient implements Kube {
     }
 
     private async deleteCustom(kind: CustomKind, name: string, uid: string): Promise<void> {
-        const body = onlyWith({ uid });
+        const body = withPreconditions({ uid });
         await this.calls.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
     }
 }

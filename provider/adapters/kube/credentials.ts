@@ -5,20 +5,19 @@ import { type Tree, treeOf } from "../tree";
 import { yamlDocuments } from "../yaml-documents";
 import { type Server, serverOfUrl } from "./own-server";
 
-/** PEM. The key is all-powerful in its cluster: kept in memory only, never logged. */
+/** In PEM format. The key grants cluster-admin access, so it is kept only in memory and never logged. */
 export interface KubeCredentials {
     readonly ca: string;
     readonly cert: string;
     readonly key: string;
 }
 
-/** Those of a controller, with what its admin.conf says besides. */
+/** The content of a controller's admin.conf. */
 export interface AdminConf extends KubeCredentials {
-    /** Its own API server, as k0s itself asks it; undefined: admin.conf names none. */
+    /** The address that k0s uses for this controller's API server, if admin.conf has one. */
     readonly server: Server | undefined;
 }
 
-/** Reads the admin's credentials of a controller, from `<data-dir>/pki/admin.conf`. */
 export async function readKubeCredentials(host: HostView, dataDir: string, deadline: Deadline): Promise<AdminConf> {
     const path = `${dataDir}/pki/admin.conf`;
     const content = await host.readFile(path, deadline);
@@ -33,7 +32,7 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
     });
 }
 
-/** undefined: not a kubeconfig with an embedded CA, client certificate and key. */
+/** Returns undefined unless the text is a kubeconfig with an embedded CA, client certificate and key. */
 export function parseAdminConf(text: string): AdminConf | undefined {
     const { clusters, users } = treeOf(parseQuietly(text));
     const { cluster } = firstOf(clusters);
@@ -44,7 +43,7 @@ export function parseAdminConf(text: string): AdminConf | undefined {
     return { ca: fromBase64(ca), cert: fromBase64(cert), key: fromBase64(key), server: serverOfUrl(server) };
 }
 
-/** The parser's own message would quote the file, and the file holds a key. */
+/** Suppresses the parser's error, which could quote the private key. */
 function parseQuietly(text: string): unknown {
     try {
         const [first] = yamlDocuments(text);

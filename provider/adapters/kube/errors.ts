@@ -9,32 +9,31 @@ const SERVER_ERROR = 500;
 const ADVICE_FORBIDDEN =
     "The admin certificate is not accepted: does the CA in pki/ belong to the cluster that is running?";
 
-/** Of a `Status` object. */
+/** An entry of a `Status` object's `details.causes`. */
 export interface Cause {
     readonly reason?: string;
     readonly message?: string;
 }
 
-/** An answer that is no success. It shows the server's reason and nothing else of the answer, which may hold secrets. */
+/** An unsuccessful response. The message includes only the server's reason, because the rest may hold secrets. */
 export class KubeError extends ApiError {
     constructor(
         details: ErrorDetails,
         override readonly code: number,
-        /** In the server's words. */
+        /** The server's error message. */
         readonly reason: string,
         readonly causes: readonly Cause[],
     ) {
-        super({ ...details, code, retryable: passes(code) });
+        super({ ...details, code, retryable: isTransient(code) });
     }
 }
 
-/** What the server said, as an error. */
 export function kubeError(
     host: string,
     { method, path }: Pick<HttpRequest, "method" | "path">,
     { status, text }: Pick<HttpResponse, "status" | "text">,
 ): KubeError {
-    const { reason, causes } = statusIn(text);
+    const { reason, causes } = parseStatus(text);
     const details = {
         stage: "calling the Kubernetes API",
         host,
@@ -50,13 +49,13 @@ function rejectsCredentials(status: number, reason: string): boolean {
     return status === 401 || (status === 403 && /User ".*" cannot /.test(reason));
 }
 
-/** 408, 429 and all of 5xx pass by themselves (etcd without a leader answers 500). */
-function passes(code: number): boolean {
+/** Includes 500, which the API server returns while etcd has no leader. */
+function isTransient(code: number): boolean {
     return code === REQUEST_TIMEOUT || code === TOO_MANY_REQUESTS || code >= SERVER_ERROR;
 }
 
-/** A `Status` object's message and causes; of anything else its first line. */
-function statusIn(text: string): Pick<KubeError, "reason" | "causes"> {
+/** Parses a `Status` object. For any other body, the first line is the reason. */
+function parseStatus(text: string): Pick<KubeError, "reason" | "causes"> {
     try {
         const { message, details } = JSON.parse(text) as {
             readonly message?: unknown;
@@ -64,7 +63,7 @@ function statusIn(text: string): Pick<KubeError, "reason" | "causes"> {
         };
         if (typeof message === "string") return { reason: message, causes: details?.causes ?? [] };
     } catch {
-        // not JSON: proxies and health checks answer in plain text
+        // Proxies and health checks respond in plain text.
     }
     return { reason: firstLine(text).slice(0, 200), causes: [] };
 }

@@ -1,10 +1,10 @@
 import type { KubeError } from "./errors";
 import type { Eviction } from "./index";
 
-/** A webhook's or a policy's own words; the code is theirs to choose (kube-apiserver 1.36, observed). */
+/** A denial is recognised by its message, because webhooks and policies choose their own status code (observed with 1.36). */
 const DENIED = /^admission webhook .* denied the request|ValidatingAdmissionPolicy .* denied request/;
 
-/** What an answer to an eviction says that is no success; undefined: an error like any other. */
+/** Interprets a failed eviction. Returns undefined if the caller should rethrow the error. */
 export function evictionIn({ code, reason, causes }: KubeError): Eviction | undefined {
     if (code === 404 || code === 409) return "gone";
     if (code === 429) return { blocked: budgetsIn(causes) ?? reason };
@@ -15,7 +15,7 @@ export function evictionIn({ code, reason, causes }: KubeError): Eviction | unde
     return undefined;
 }
 
-/** One sentence for each budget, with its name: the message itself names none. */
+/** Only the causes name the disruption budgets; the error's message does not. */
 function budgetsIn(causes: KubeError["causes"]): string | undefined {
     const budgets = causes.filter(({ reason }) => reason === "DisruptionBudget");
     return budgets.length === 0 ? undefined : budgets.map(({ message }) => message ?? "").join(" ");

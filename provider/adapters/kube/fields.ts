@@ -1,11 +1,11 @@
 import { isTree, type Tree } from "../tree";
 
-/** An answer that is not what the API defines. Its words are names of fields, never their content. */
+/** A response does not match the API's schema. The message names fields, never their values. */
 export class UnreadableError extends Error {}
 
 /**
- * Fields of an object as the API server sent it. One that is missing, or `null`, is undefined: Kubernetes leaves out what is empty. One of
- * another kind is an error: taken for missing, it would say that something is not there.
+ * Typed access to an API object's raw JSON. A missing or `null` field is undefined, because Kubernetes omits empty values. A
+ * field of the wrong type throws, so that malformed data is never taken as proof of absence.
  */
 export class Fields {
     private constructor(
@@ -23,7 +23,7 @@ export class Fields {
         return this.valueOf(name) !== undefined;
     }
 
-    /** An empty one where it is missing. */
+    /** A nested object; empty if the field is missing. */
     inner(name: string): Fields {
         return Fields.of(this.valueOf(name) ?? {}, name);
     }
@@ -32,7 +32,7 @@ export class Fields {
         return this.find(name, "text", isText);
     }
 
-    /** Neither missing nor empty. */
+    /** A required string. Throws if it is missing or empty. */
     needed(name: string): string {
         const text = this.text(name);
         if (text) return text;
@@ -47,7 +47,7 @@ export class Fields {
         return this.find(name, "boolean", isFlag);
     }
 
-    /** Of RFC 3339, as it stands there. */
+    /** An RFC 3339 timestamp, unparsed. */
     time(name: string): string | undefined {
         return this.find(name, "time", isTime);
     }
@@ -62,13 +62,13 @@ export class Fields {
         throw new UnreadableError(`${name} is not a list of strings`);
     }
 
-    /** A list that has to be there, as it came; Go may write an empty one as `null`. */
+    /** A required list, with its items unparsed. Go may encode an empty list as `null`. */
     all(name: string): readonly unknown[] {
         if (Object.hasOwn(this.tree, name)) return this.items(name);
         throw new UnreadableError(`${this.at} has no ${name}`);
     }
 
-    /** Labels and annotations. */
+    /** A map of strings, such as labels or annotations. */
     map(name: string): Readonly<Record<string, string>> {
         const { tree } = this.inner(name);
         if (Object.values(tree).every((value) => typeof value === "string")) return tree as Record<string, string>;
@@ -103,8 +103,8 @@ const isInteger = (value: unknown): value is number => Number.isSafeInteger(valu
 const isFlag = (value: unknown): value is boolean => typeof value === "boolean";
 const isList = (value: unknown): value is readonly unknown[] => Array.isArray(value);
 
-/** `Date.parse` alone finds a date in many other texts. */
+/** Checks the format too, because `Date.parse` accepts many other strings. */
 function isTime(value: unknown): value is string {
-    const isWritten = isText(value) && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(value);
-    return isWritten && !Number.isNaN(Date.parse(value));
+    const isRfc3339 = isText(value) && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(value);
+    return isRfc3339 && !Number.isNaN(Date.parse(value));
 }

@@ -13,11 +13,11 @@ import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 import type { Owner, PersistentVolume, ScalableObject, WorkloadPod } from "../../model/workloads";
 
-/** The Kubernetes API of one controller, by its admin certificate through SSH. It does and never decides. */
+/** One controller's Kubernetes API, reached over SSH with its admin certificate. */
 export interface Kube {
     /** UID of the `kube-system` namespace. */
     clusterId(): Promise<string>;
-    /** Those of the `kube-system` namespace, for what is to be known as long as the cluster is. */
+    /** The annotations of the `kube-system` namespace, which last as long as the cluster. */
     clusterAnnotations(): Promise<Readonly<Record<string, string>>>;
     /** `null` removes a key. */
     annotateCluster(annotations: Annotations): Promise<void>;
@@ -26,29 +26,29 @@ export interface Kube {
     /** Fails if the API server cannot decrypt the Secret. Its content is discarded; missing is fine. */
     requireReadableSecret(namespace: string, name: string): Promise<void>;
     /**
-     * This API server's clock, milliseconds since 1970 and right to a second: its last answer's, and what passed since. Ages of
-     * objects are measured against it (safety.md 22). Throws ApiError where no answer has named the time.
+     * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed since.
+     * Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.
      */
     now(): number;
 
     nodes(): Promise<readonly NodeObject[]>;
     node(name: string): Promise<NodeObject | undefined>;
-    /** Only while it is still the object with that UID; missing is fine. */
+    /** Does nothing if the Node is missing or has another UID. */
     deleteNode(name: string, uid: string): Promise<void>;
-    /** With annotations in the same patch. */
+    /** Sets `spec.unschedulable` and the annotations in one patch. */
     setUnschedulable(name: string, unschedulable: boolean, annotations: Annotations): Promise<void>;
     /** `null` removes a key. */
     annotateNode(name: string, annotations: Annotations): Promise<void>;
     labelNode(name: string, labels: Readonly<Record<string, string | null>>): Promise<void>;
-    /** All its taints, only at that resourceVersion; a conflict answers false. */
+    /** Replaces all taints. Returns false if the resourceVersion has changed. */
     taintNode(name: string, taints: readonly NodeTaint[], resourceVersion: string): Promise<boolean>;
 
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
-    /** By the policy API. */
+    /** Uses the Eviction API, which respects disruption budgets. */
     evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction>;
     /** Bypasses disruption budgets. A pod that is missing or has another UID is fine. */
     deletePod(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<void>;
-    /** Of all namespaces. */
+    /** Lists across all namespaces. */
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
     readonly system: KubeSystem;
@@ -58,7 +58,7 @@ export interface Kube {
     dynamicConfig(): Promise<unknown>;
 
     etcdMembers(): Promise<readonly EtcdMemberObject[]>;
-    /** Sets `spec.leave` and annotations in one patch; only while it is still the object with that UID. */
+    /** Sets `spec.leave` and the annotations in one patch. Fails if the UID has changed. */
     patchEtcdMember(name: string, uid: string, change: EtcdMemberPatch): Promise<void>;
     deleteEtcdMember(name: string, uid: string): Promise<void>;
 
@@ -66,28 +66,26 @@ export interface Kube {
     deleteControlNode(name: string, uid: string): Promise<void>;
     /** True when the CRD `mkeconfigs.mke.mirantis.com` exists. */
     hasMke(): Promise<boolean>;
-    /** Objects of MKE and of upgrades. */
     readonly mke: MkeKube;
 
     lease(namespace: string, name: string): Promise<LeaseObject | undefined>;
     leases(namespace: string, labelSelector?: string): Promise<readonly LeaseObject[]>;
-    /** Conflict (exists already) answers undefined. */
+    /** Returns undefined if the Lease already exists. */
     createLease(lease: NewLease): Promise<LeaseObject | undefined>;
-    /** Only at that resourceVersion; a conflict answers undefined. */
+    /** Returns undefined if the Lease has been modified or deleted. */
     replaceLease(lease: LeaseObject): Promise<LeaseObject | undefined>;
-    /** Only at that resourceVersion if one is given; missing is fine, a conflict answers false. */
+    /** Returns false if the given resourceVersion has changed. A missing Lease counts as deleted. */
     deleteLease(namespace: string, name: string, resourceVersion?: string): Promise<boolean>;
 
-    /** Of clients of the API. */
     readonly certificates: KubeCertificates;
 
     close(): void;
 }
 
-/** Workloads of the `kube-system` namespace. */
+/** System pods: those in `kube-system`, and those of any DaemonSet. */
 export interface KubeSystem {
     podsOn(nodeName: string): Promise<readonly SystemPod[]>;
-    /** Only those of `kube-system`, by the name of their Node. */
+    /** The pods in `kube-system`, by Node name. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
     /** Creates a pod of the component `PROBE` on a Node. A pod of that name may exist already. */
     createProbe(name: string, nodeName: string, image: string): Promise<void>;
@@ -137,15 +135,14 @@ export interface VolumeAttachment {
 }
 
 export interface KubeCertificates {
-    /** A new key (secret), and a certificate for it from the cluster's own signer, as after `kubectl certificate approve`. */
+    /** Generates a private key, and has the cluster sign a client certificate for it, like `kubectl certificate approve`. */
     issue(subject: CertificateSubject, deadline: Deadline): Promise<ClientCertificate>;
 }
 
-/** Whom a client certificate is for. */
 export interface CertificateSubject {
     readonly user: string;
     readonly groups: readonly string[];
-    /** Of its life; the cluster's signer may allow less (`--cluster-signing-duration`, a year by default). */
+    /** The requested lifetime. The signer may shorten it (`--cluster-signing-duration`, a year by default). */
     readonly seconds: number;
 }
 
@@ -164,8 +161,8 @@ export interface EtcdMemberPatch {
 }
 
 /**
- * What the API server says to an eviction. `gone`: it is missing, or another pod has its name. `blocked`: a disruption budget
- * says not now (429). `failed`: another try may succeed, e.g. because an admission webhook does not answer, or denies it.
+ * The result of an eviction. `gone`: the pod is missing or has another UID. `blocked`: a disruption budget forbids it for now
+ * (429). `failed`: a retry may succeed, for example after an admission webhook has timed out or denied the request.
  */
 export type Eviction = "accepted" | "gone" | { readonly blocked: string } | { readonly failed: string };
 
@@ -203,16 +200,16 @@ export interface NewLease {
 export interface LeaseObject extends NewLease {
     readonly uid: string;
     readonly resourceVersion: string;
-    /** As it stands in the object (RFC 3339 with microseconds); replaceLease writes the current time. */
+    /** RFC 3339 with microseconds. `replaceLease` sets it to the current time. */
     readonly renewTime: string;
     readonly acquireTime: string;
 }
 
-/** Of what the provider reads and writes for MKE and of k0s's upgrades. It does and never decides. */
+/** Access to MKE's objects, and to those that affect k0s upgrades. */
 export interface MkeKube {
-    /** The one MkeConfig, `mke` in namespace `mke`; undefined where there is none. */
+    /** The cluster's MkeConfig, if it has one. */
     config(): Promise<MkeConfigObject | undefined>;
-    /** Changes it only at that resourceVersion; a conflict answers false. Rejections of webhooks are errors with their words. */
+    /** Returns false if the resourceVersion has changed. A webhook's rejection is thrown with its message. */
     patchConfig(resourceVersion: string, operations: readonly PatchOperation[]): Promise<boolean>;
     releases(): Promise<readonly MkeReleaseObject[]>;
     /** Deployments and StatefulSets of a namespace. */
@@ -224,6 +221,6 @@ export interface MkeKube {
     /** Plans of k0s's autopilot. */
     plans(): Promise<readonly PlanObject[]>;
     nodePlans(): Promise<readonly NodePlanObject[]>;
-    /** Content (secret) of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`; undefined where there is none. */
+    /** The decoded content of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`, if it exists. Never log it. */
     dockerConfig(secretName: string): Promise<string | undefined>;
 }

@@ -8,12 +8,12 @@ export interface KubeconfigParts extends ClientCertificate {
     readonly tlsServerName?: string | undefined;
     /** PEM. */
     readonly ca: string;
-    /** What the entries are called; unlike in other clusters, so that files can be merged. */
+    /** The name of the cluster entry. It is unique to the cluster, so that kubeconfigs can be merged. */
     readonly cluster: string;
     readonly user: string;
 }
 
-/** The text of a kubeconfig (secret) with all certificates in it: the same for the same parts. */
+/** Renders a kubeconfig with embedded certificates. The result is deterministic, and contains the private key. */
 export function kubeconfigText({ server, tlsServerName, ca, cert, key, cluster, user }: KubeconfigParts): string {
     const endpoint = { server, "certificate-authority-data": base64(ca), "tls-server-name": tlsServerName };
     const context = `${user}@${cluster}`;

@@ -20,8 +20,8 @@ import { readWorkerConfig } from "./worker-config";
 const MKE_NAMESPACE = "mke";
 const MKE: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };
 const CONFIG = { ...MKE, plural: "mkeconfigs", namespace: MKE_NAMESPACE };
-const USUAL_NAME = "mke";
-/** Listed in the whole cluster: whether the kind is namespaced is not documented, and that serves both. */
+const DEFAULT_NAME = "mke";
+/** MKE does not document whether this kind is namespaced. A cluster-wide list works either way. */
 const RELEASES: CustomKind = { ...MKE, plural: "mkereleases" };
 const PLANS: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2", plural: "plans" };
 const NODE_PLANS: CustomKind = { group: "upgrade.cattle.io", version: "v1", plural: "plans" };
@@ -31,8 +31,8 @@ const CONFLICT = 409;
 const INVALID = 422;
 
 export class MkeClient implements MkeKube {
-    /** Of the MkeConfig that was read last. */
-    private name = USUAL_NAME;
+    /** The name of the MkeConfig that was read last. */
+    private name = DEFAULT_NAME;
 
     constructor(private readonly calls: Calls) {}
 
@@ -61,7 +61,7 @@ export class MkeClient implements MkeKube {
         try {
             return (await unless([CONFLICT], patch)) ?? false;
         } catch (error) {
-            // A test that failed is "invalid", in the same words as any other patch that does not fit (1.36, observed).
+            // A failed `test` operation returns the same 422 as any other invalid patch (observed with 1.36).
             if (!(error instanceof KubeError) || error.code !== INVALID) throw error;
             const now = await this.config();
             if (now?.resourceVersion === resourceVersion) throw error;
@@ -129,7 +129,7 @@ export class MkeClient implements MkeKube {
     }
 }
 
-/** The status of an MkeConfig is not documented; of the usual fields those are taken that are there. */
+/** MKE does not document the status of an MkeConfig, so this reads whichever conventional fields exist. */
 function parseConfig(json: unknown): MkeConfigObject {
     const config = Fields.of(json);
     const [metadata, spec, status] = [config.inner("metadata"), config.inner("spec"), statusOf(json)];
@@ -169,19 +169,20 @@ function parseKubelet(kubelet: Fields): NonNullable<MkeConfigObject["kubelet"]> 
     };
 }
 
-/** Ready by its condition, where there is one; else by `status.ready` or a phase of that name. */
+/** Readiness comes from the Ready condition if there is one, and otherwise from `status.ready` or the phase. */
 function parseRelease(json: unknown): MkeReleaseObject {
     const release = Fields.of(json);
     const status = statusOf(json);
     const condition = conditionsOf(status).find(({ type }) => type === "Ready");
     const phase = text(status["phase"]) ?? text(status["state"]);
     const ready = condition === undefined ? status["ready"] === true || phase === "Ready" : condition.status === "True";
-    const said = condition === undefined ? phase : [`Ready=${condition.status}`, condition.message].join(" ").trim();
+    const reported =
+        condition === undefined ? phase : [`Ready=${condition.status}`, condition.message].join(" ").trim();
     return {
         name: nameOf(release),
         version: release.inner("spec").text("version") || undefined,
         ready,
-        state: said ?? (ready ? "ready" : "no status"),
+        state: reported ?? (ready ? "ready" : "no status"),
     };
 }
 
@@ -221,7 +222,7 @@ function listIn(tree: Tree, name: string): readonly unknown[] | undefined {
     return Array.isArray(list) ? list : undefined;
 }
 
-/** "" counts as nothing. */
+/** An empty string counts as missing. */
 function text(value: unknown): string | undefined {
     return typeof value === "string" && value !== "" ? value : undefined;
 }

@@ -4,7 +4,7 @@ import { rawArgsIn } from "../../model/raw-args";
 import { parseK0sYaml } from "../k0s/yaml";
 import { isTree, treeOf } from "../tree";
 
-/** An API server, as seen from the host that it is asked from. */
+/** An API server's address, as seen from the SSH host. */
 export interface Server {
     readonly host: string;
     readonly port: number;
@@ -14,26 +14,26 @@ export interface Server {
 export const RUNTIME_CONFIG = "/run/k0s/k0s.yaml";
 
 const LOOPBACK = "127.0.0.1";
-const EVERYWHERE = new Set(["0.0.0.0", "::", "localhost"]);
-/** k0s's, where neither file says it. */
+const SERVED_ON_LOOPBACK = new Set(["0.0.0.0", "::", "localhost"]);
+/** k0s's default, used if neither its configuration nor admin.conf specifies a port. */
 const DEFAULT_PORT = 6443;
 
 /**
- * Where a controller's API server is asked from its own host: by loopback, unless it is bound to one address. `nodeConfig` is the
- * configuration in force (`spec.nodeConfig` of `/run/k0s/k0s.yaml`), `admin` the server in admin.conf: k0s writes the address
- * there only with `onlyBindToAddress` (api.go, 1.36.3), so an address among kube-apiserver's arguments wins.
+ * The address of a controller's API server on its own host: loopback, unless it is bound to one address. `nodeConfig` is
+ * `spec.nodeConfig` of `/run/k0s/k0s.yaml`, and `admin` the server in admin.conf. k0s writes the bind address to admin.conf
+ * only with `onlyBindToAddress` (api.go, 1.36.3), so kube-apiserver's `--bind-address` takes precedence.
  */
 export function ownServer(nodeConfig: unknown, admin: Server | undefined): Server {
     const { address, port, onlyBindToAddress, extraArgs, rawArgs } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["api"]);
     const own = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
-    const bound = boundByArguments(extraArgs, rawArgs) ?? own ?? admin?.host ?? LOOPBACK;
+    const bound = bindAddressIn(extraArgs, rawArgs) ?? own ?? admin?.host ?? LOOPBACK;
     return {
-        host: EVERYWHERE.has(bound) ? LOOPBACK : bound,
+        host: SERVED_ON_LOOPBACK.has(bound) ? LOOPBACK : bound,
         port: typeof port === "number" ? port : (admin?.port ?? DEFAULT_PORT),
     };
 }
 
-/** The configuration that k0s runs with on a controller; undefined: it does not run, or says nothing that can be read. */
+/** A controller's running configuration. Undefined if k0s is not running or the file cannot be parsed. */
 export async function nodeConfigInForce(host: HostView, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(RUNTIME_CONFIG, deadline);
     try {
@@ -43,14 +43,14 @@ export async function nodeConfigInForce(host: HostView, deadline: Deadline): Pro
     }
 }
 
-/** k0s appends the raw arguments to the others, and the last one counts. */
-function boundByArguments(extraArgs: unknown, rawArgs: unknown): string | undefined {
+/** k0s appends `rawArgs` after `extraArgs`, and the last occurrence of a flag wins. */
+function bindAddressIn(extraArgs: unknown, rawArgs: unknown): string | undefined {
     const extra = isTree(extraArgs) ? extraArgs["bind-address"] : undefined;
     const raw = rawArgsIn(rawArgs).filter(({ name }) => name === "bind-address");
     return raw.at(-1)?.value ?? (typeof extra === "string" && extra !== "" ? extra : undefined);
 }
 
-/** `https://localhost:6443`, `https://[fd00::11]:6443`. undefined: no such URL. */
+/** Parses a URL such as `https://[fd00::11]:6443`. Returns undefined if it is invalid or has no port. */
 export function serverOfUrl(url: unknown): Server | undefined {
     if (typeof url !== "string" || !URL.canParse(url)) return undefined;
     const { hostname, port } = new URL(url);

@@ -10,14 +10,14 @@ import type { Toleration } from "../../model/system-pods";
 import { Fields } from "./fields";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 
-/** What the condition may say; anything else counts as not written. */
+/** The valid statuses of the Joined condition. Any other value counts as unset. */
 const JOINED = ["True", "False", "Unknown"] as const;
 
 const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
 const CORDON_TAINT = "node.kubernetes.io/unschedulable";
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
-/** The parsers take JSON as it came, and throw an UnreadableError where it is no object of that kind. */
+/** Converts raw JSON. Throws an UnreadableError if it does not match the kind's schema. */
 type Parser<T> = (json: unknown) => T;
 
 export const parseNode: Parser<NodeObject> = (json) => {
@@ -58,7 +58,7 @@ function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
     return items.length === 0 ? undefined : items;
 }
 
-/** An object's message is its condition's: `status.message` outlives what it speaks of (observed.md 3). */
+/** Prefers the condition's message, because `status.message` can be stale (observed.md 3). */
 export const parseEtcdMember: Parser<EtcdMemberObject> = (json) => {
     const member = Fields.of(json);
     const [metadata, status] = [member.inner("metadata"), member.inner("status")];
@@ -130,7 +130,7 @@ function toleratesCordon(toleration: Fields): boolean {
     return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule");
 }
 
-/** A Lease without a holder has holder "". Its times have microseconds: without them, every renewal would conflict. */
+/** A missing holder becomes "". Timestamps keep their microseconds, or every renewal would conflict. */
 export const parseLease: Parser<LeaseObject> = (json) => {
     const lease = Fields.of(json);
     const [metadata, spec] = [lease.inner("metadata"), lease.inner("spec")];
@@ -147,7 +147,7 @@ export const parseLease: Parser<LeaseObject> = (json) => {
     };
 };
 
-/** A Lease to be written; one that replaces another has the version of that one. */
+/** The request body for a Lease. An update must include the existing Lease's resourceVersion. */
 export function leaseJson(
     lease: NewLease & Partial<LeaseObject>,
     times: { readonly acquireTime: string; readonly renewTime: string },
@@ -156,18 +156,18 @@ export function leaseJson(
     return {
         apiVersion: "coordination.k8s.io/v1",
         kind: "Lease",
-        // what is undefined is not written
+        // Undefined fields are omitted from the JSON.
         metadata: { namespace, name, labels, annotations, resourceVersion, uid },
         spec: { holderIdentity: holder, leaseDurationSeconds: durationSeconds, ...times },
     };
 }
 
-/** RFC 3339 with the microseconds a Lease wants. */
+/** RFC 3339 with microseconds, as Leases require. */
 export function microTime(date: Date): string {
     return date.toISOString().replace(/Z$/, "000Z");
 }
 
-/** Without them it is no object of the API, and nothing that is missing in it means anything. */
+/** Both fields are required, so that arbitrary JSON is not mistaken for an object whose fields are all empty. */
 function identityOf(metadata: Fields): { readonly name: string; readonly uid: string } {
     return { name: metadata.needed("name"), uid: metadata.needed("uid") };
 }
@@ -176,7 +176,7 @@ export function conditionOf(status: Fields, type: string): Fields | undefined {
     return status.list("conditions").find((condition) => condition.text("type") === type);
 }
 
-/** Without host names: another machine may have the same one, and a host may be reached by it (safety.md 5). */
+/** Omits host names: two machines can share one, and a host's address may be such a name (safety.md 5). */
 function addressesOf(status: Fields): string[] {
     return status
         .list("addresses")
@@ -184,7 +184,7 @@ function addressesOf(status: Fields): string[] {
         .map((one) => one.needed("address"));
 }
 
-/** Without the time that it was added. */
+/** Omits `timeAdded`. */
 function parseTaint(taint: Fields): NodeTaint {
     return { key: taint.needed("key"), effect: taint.needed("effect"), ...defined({ value: taint.text("value") }) };
 }

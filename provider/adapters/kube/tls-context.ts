@@ -3,17 +3,17 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import type { KubeCredentials } from "./credentials";
 import { trustedCa } from "./trusted-ca";
 
-/** By the digest of what they are made of; each is forgotten when no connection uses it. */
+/** Keyed by a digest of the credentials. A context is garbage-collected once no connection uses it. */
 const contexts = new Map<string, WeakRef<SecureContext>>();
 
-/** One for each set of credentials: to make one takes as long as many requests. */
+/** Cached, because creating a TLS context costs as much as many requests. */
 export function contextOf({ ca, cert, key }: KubeCredentials): SecureContext {
     const digest = createHash("sha256")
         .update(JSON.stringify([ca, cert, key]))
         .digest("hex");
-    const known = contexts.get(digest)?.deref();
-    if (known !== undefined) return known;
-    const made = createSecureContext({ ca: trustedCa(ca), cert, key });
-    contexts.set(digest, new WeakRef(made));
-    return made;
+    const cached = contexts.get(digest)?.deref();
+    if (cached !== undefined) return cached;
+    const context = createSecureContext({ ca: trustedCa(ca), cert, key });
+    contexts.set(digest, new WeakRef(context));
+    return context;
 }

@@ -15,19 +15,19 @@ import type { KubeCredentials } from "./credentials";
 import type { Server } from "./own-server";
 import { contextOf } from "./tls-context";
 
-/** In every k0s API server's certificate, whatever address it is asked at; asking for an address would need SNI by IP. */
+/** Every k0s API server's certificate has this name. The server's IP address cannot be used, because SNI forbids addresses. */
 const SERVER_NAME = "localhost";
 /**
- * Calls at a time: each takes a channel of an SSH connection. One client serves all that work through a controller, and none of
- * them may keep the others from renewing their locks.
+ * The limit on concurrent requests, each of which uses an SSH channel. All operations through a controller share one client,
+ * and none may keep the others from renewing their locks.
  */
 const MAX_CALLS = 16;
-/** Idle connections are given back soon. */
+/** Milliseconds after which an idle connection is closed. */
 const IDLE_TIMEOUT = 5000;
 
 export interface HttpRequest {
     readonly method: string;
-    /** With its query. */
+    /** Includes the query string. */
     readonly path: string;
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string | undefined;
@@ -39,32 +39,32 @@ export interface HttpResponse {
     readonly text: string;
 }
 
-/** A way to one API server. */
+/** Sends requests to one API server. */
 export interface Transport {
-    /** Of the host that the server is asked from, for errors. */
+    /** The SSH host's address, for error messages. */
     readonly address: string;
     /** `https://<name>:<port>`: the name is that in the server's certificate. */
     readonly url: string;
-    /** Answers whatever the server says. */
+    /** Returns the response, whatever its status. */
     send(request: HttpRequest): Promise<HttpResponse>;
 }
 
-/** What the server's clock said, and when that was heard. */
-interface Heard {
+/** A response's `Date` header, and the value of `performance.now()` when it arrived. */
+interface ClockSample {
     /** Milliseconds since 1970. */
     readonly date: number;
     readonly at: number;
 }
 
 /**
- * HTTPS to one API server, over streams that a host opens. It answers whatever the server says; only a server that cannot
- * be talked to is an error. client-node's own way would lose the cause of a connection that failed.
+ * HTTPS to one API server through SSH forwards. It throws only if no response arrives. client-node's own HTTP client is not
+ * used, because it discards the cause of a connection failure.
  */
 export class KubeTransport implements Transport {
     private readonly agent: TunnelAgent;
     /** The agent's own limit does not count connections being dialled. */
     private readonly slots = new Queue(MAX_CALLS);
-    private heard: Heard | undefined;
+    private clockSample: ClockSample | undefined;
     private closed = false;
 
     constructor(
@@ -89,9 +89,9 @@ export class KubeTransport implements Transport {
         return this.slots.run(() => this.sendNow(request));
     }
 
-    /** The server's clock: the `Date` of its last answer, and what passed since; undefined where none named it. */
+    /** The server's time: its latest `Date` header plus the time elapsed since. Undefined before the first such header. */
     get now(): number | undefined {
-        return this.heard && this.heard.date + (performance.now() - this.heard.at);
+        return this.clockSample && this.clockSample.date + (performance.now() - this.clockSample.at);
     }
 
     close(): void {
@@ -101,12 +101,12 @@ export class KubeTransport implements Transport {
 
     private async sendNow(request: HttpRequest): Promise<HttpResponse> {
         const abort = new AbortController();
-        const late = (): void => abort.abort(new Error(`no response within ${this.timeout / 1000} s`));
-        const timer = setTimeout(late, this.timeout);
+        const onTimeout = (): void => abort.abort(new Error(`no response within ${this.timeout / 1000} s`));
+        const timer = setTimeout(onTimeout, this.timeout);
         try {
             return await this.exchange(request, abort.signal);
         } catch (error) {
-            throw this.describe(request, abort.signal.aborted ? abort.signal.reason : error);
+            throw this.toError(request, abort.signal.aborted ? abort.signal.reason : error);
         } finally {
             clearTimeout(timer);
         }
@@ -117,23 +117,23 @@ export class KubeTransport implements Transport {
         const content = body === undefined ? undefined : Buffer.from(body);
         const options: RequestOptions = {
             ...{ agent: this.agent, host: SERVER_NAME, port: this.server.port, method, path, signal },
-            // Node itself leaves it out for a DELETE, and the server then passes over its preconditions.
+            // Node.js omits Content-Length for a DELETE, and the server then ignores the preconditions in the body.
             headers: {
                 ...headers,
-                // Lists of big objects (from 128 KiB) come in a tenth of their size, all of which is decrypted twice here.
+                // Responses from 128 KiB shrink to a tenth, which saves decrypting them twice (SSH and TLS).
                 "accept-encoding": "gzip",
                 ...(content && { "content-length": content.length }),
             },
         };
         return new Promise((resolve, reject) => {
             const sent = startRequest(options, (response) => {
-                this.hear(response.headers.date);
+                this.sampleClock(response.headers.date);
                 const { statusCode: status = 0, headers } = response;
-                const answer = { status, contentType: headers["content-type"] ?? "" };
-                text(unpacked(response)).then((content) => resolve({ ...answer, text: content }), reject);
+                const head = { status, contentType: headers["content-type"] ?? "" };
+                text(decompressed(response)).then((content) => resolve({ ...head, text: content }), reject);
             });
             sent.on("error", (error) => {
-                // A connection that was kept may have ended before the question came there. What changes something is not sent twice.
+                // The server may have closed a keep-alive connection before the request arrived. Only reads are resent.
                 const isStale = method === "GET" && sent.reusedSocket && !signal.aborted;
                 if (isStale && !this.closed && !this.via.isLost) this.exchange(request, signal).then(resolve, reject);
                 else reject(error);
@@ -142,12 +142,12 @@ export class KubeTransport implements Transport {
         });
     }
 
-    private hear(date: string | undefined): void {
-        const named = Date.parse(date ?? "");
-        if (!Number.isNaN(named)) this.heard = { date: named, at: performance.now() };
+    private sampleClock(date: string | undefined): void {
+        const parsed = Date.parse(date ?? "");
+        if (!Number.isNaN(parsed)) this.clockSample = { date: parsed, at: performance.now() };
     }
 
-    private describe({ method, path }: HttpRequest, cause: unknown): MkeError {
+    private toError({ method, path }: HttpRequest, cause: unknown): MkeError {
         if (cause instanceof MkeError) return cause;
         const reason = messageOf(cause);
         return new ConnectionError({
@@ -160,18 +160,18 @@ export class KubeTransport implements Transport {
     }
 }
 
-function unpacked(response: IncomingMessage): Readable {
+function decompressed(response: IncomingMessage): Readable {
     if (response.headers["content-encoding"] !== "gzip") return response;
     const content = createGunzip();
-    // An answer that ends early ends what is read of it.
+    // A truncated response must fail the reader too.
     pipeline(response, content).catch((error: unknown) => content.destroy(error as Error));
     return content;
 }
 
-type Created = (error: Error | null, stream: Duplex) => void;
+type ConnectionCallback = (error: Error | null, stream: Duplex) => void;
 
 class TunnelAgent extends Agent {
-    /** Of the last connection: the next one needs no certificates, which take most of the time. */
+    /** The latest TLS session. Resuming it skips the certificate exchange, which dominates the handshake. */
     private session: Buffer | undefined;
 
     constructor(
@@ -183,8 +183,8 @@ class TunnelAgent extends Agent {
         super({ keepAlive: true, timeout: IDLE_TIMEOUT });
     }
 
-    /** Node takes a stream through the callback when nothing is returned. */
-    override createConnection(_options: unknown, created?: Created): undefined {
+    /** If this returns nothing, Node.js waits for the stream to be passed to the callback. */
+    override createConnection(_options: unknown, created?: ConnectionCallback): undefined {
         this.dial().then(
             (stream) => created?.(null, stream),
             (error: unknown) => (created as ((error: unknown) => void) | undefined)?.(error),
@@ -198,7 +198,7 @@ class TunnelAgent extends Agent {
         const { session } = this;
         const socket = connectTls({ socket: tunnel, secureContext, servername: SERVER_NAME, ...defined({ session }) });
         socket.on("session", (latest) => (this.session = latest));
-        // Between two requests nobody listens, and an error that nobody hears would end this process.
+        // An idle socket has no error listener, and an unhandled error would crash the process.
         socket.on("error", () => undefined);
         socket.once("close", () => tunnel.destroy());
         tunnel.once("close", () => socket.destroy());

@@ -1,9 +1,8 @@
 import { X509Certificate } from "node:crypto";
 
 /**
- * Of a CA file (PEM), the first certificate, which is the one that pins are compared with, and those above it that it was issued by.
- * Whatever else a bundle holds would be trusted without ever being compared: a machine that only pretends to be a controller could
- * put its own CA behind the cluster's. Throws on what is no certificate.
+ * Reduces a PEM bundle to its first certificate and that certificate's issuers. Only the first is compared with the pinned
+ * fingerprint, so trusting the rest would let an impostor append its own CA. Throws if a bundle holds a malformed certificate.
  */
 export function trustedCa(pem: string): string {
     const blocks = pem.split(/(?=-----BEGIN )/).filter((block) => block.startsWith("-----BEGIN "));

@@ -15,7 +15,7 @@ import { measureNetwork, readSystemFacts, reportedHealth } from "./measure";
 
 const STAGE = "measuring the node's health";
 
-/** The host's marker keeps the baseline until a proof has passed, so a retry never measures its own damage. */
+/** The host's marker stores the baseline until the node passes its checks, so a retry never accepts damage from an earlier attempt. */
 export const takeBaseline = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,

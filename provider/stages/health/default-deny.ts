@@ -1,4 +1,4 @@
-/** Tells a new node's broken network from a CNI that drops all traffic to pods that no network policy selects. */
+/** Distinguishes a new node's broken network from a default-deny CNI, which drops traffic to pods without a network policy. */
 import { optional } from "../../basics/optional";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
 import { CHECK } from "../../model/health";

@@ -1,4 +1,4 @@
-/** Measures a node's health without requiring anything of it. */
+/** Measures a node's health. The callers decide which checks must pass. */
 import { type Look, waitFor } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
 import { failingIn, nodeConditions } from "../../decide/state/health";
@@ -21,7 +21,7 @@ export async function readSystemFacts({ kube }: ClusterConnection, known: NodeOb
     return { node, pods, daemonSets, announced: [], now: kube.now() };
 }
 
-/** The checks that the API's objects decide. */
+/** The checks that need only the statuses of the Node and its pods. */
 export function reportedHealth(facts: SystemFacts): NodeHealth {
     return { ...nodeConditions(facts.node), ...podHealth(facts) };
 }
@@ -33,11 +33,11 @@ export function measureNetwork(
     { stage, deadline }: PodWait,
 ): Promise<NodeHealth> {
     return withProbePod(observed.cluster, node, async (probe) => {
-        const patience = deadline.within(POD_START_TIMEOUT);
+        const startDeadline = deadline.within(POD_START_TIMEOUT);
         const look = async (): Promise<Look<NodeHealth>> => {
             const health = await probe.poll();
             const { status, what = "" } = health[CHECK.address] ?? PASSED;
-            if (status === "failing" && !patience.expired) return { seen: what };
+            if (status === "failing" && !startDeadline.expired) return { seen: what };
             const { address } = probe;
             const traffic = await checkTraffic(observed, address);
             // Another operation's probe of this Node deletes this pod along with its own.

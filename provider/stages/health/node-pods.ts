@@ -1,4 +1,4 @@
-/** Reads the checks of a node's pods during its proof. */
+/** Checks a node's system pods after a join or a change. */
 import { BALANCER_KUBECONFIG } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";

@@ -133,7 +133,7 @@ class Comparison {
         const failed = notPassed({ ...reportedHealth(facts), ...openness(facts.node, successor, false) });
         if (Object.keys(failed).length === 0) return [];
         const old = reportedHealth(await readSystemFacts(cluster, this.old));
-        // The taint of our own drain may have removed these pods from the old Node.
+        // `drain.evictTaint` may have removed these pods from the old Node.
         const evicted =
             EVICT_TAINT_ANNOTATION in this.old.annotations
                 ? filterHealth(old, (_, { status }) => status === "pending")
@@ -169,7 +169,7 @@ class Comparison {
             nodeName: node.name,
             hostOf: (peer) => (peer.name === this.old.name ? target : hostOf?.(peer)),
         };
-        // The probe keeps its own patience: a pod that had no time to start on the old Node would excuse the successor.
+        // The probe has its own deadline: a pod that had no time to start on the old Node would excuse the successor.
         const measure = (): Promise<NodeHealth> =>
             measureNetwork(observed, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
         const health = await probes.run(node.uid, 1, () => undefined, measure);

@@ -47,7 +47,7 @@ export async function checkTraffic(
     if (target !== undefined) {
         if (pod !== undefined) checks[CHECK.local] = dial(target, pod, "a pod on its own Node");
         for (const to of outbound)
-            checks[to.check] = unlessPeerIsAway(
+            checks[to.check] = unlessPeerIsUnavailable(
                 observed,
                 to.nodeName,
                 dial(target, to.address, `the pod network of Node ${to.nodeName}`),
@@ -69,7 +69,7 @@ export function witnessFor({ cluster, hostOf }: Observed, node: NodeObject): Hos
 }
 
 /** The peer may have gone down, or begun its own turn, since the Nodes were listed. */
-async function unlessPeerIsAway(
+async function unlessPeerIsUnavailable(
     { cluster }: Observed,
     peer: string,
     check: Promise<CheckOutcome>,
@@ -90,7 +90,11 @@ async function checkInbound(
     for (const peer of new Set([helper ?? [], peers].flat())) {
         const witness = witnessFor(observed, peer);
         if (witness === undefined) continue;
-        const outcome = await unlessPeerIsAway(observed, peer.name, dial(witness, pod, `a pod on Node ${nodeName}`));
+        const outcome = await unlessPeerIsUnavailable(
+            observed,
+            peer.name,
+            dial(witness, pod, `a pod on Node ${nodeName}`),
+        );
         if (outcome === undefined) continue;
         if (outcome.status === "ok") return outcome;
         if (outcomes.push(outcome) === MAX_WITNESSES) break;

@@ -1,4 +1,4 @@
-/** What a drain would run into. It only reads: even a dry-run eviction would call admission webhooks. */
+/** Predicts which disruption budgets would block a drain. It only reads, because even a dry-run eviction calls admission webhooks. */
 import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
 import type { DrainInputs } from "../../model/inputs";

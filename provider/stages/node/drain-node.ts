@@ -18,8 +18,8 @@ const CORDONING = "cordoning";
 const UNCORDONING = "un-cordoning";
 
 /**
- * The annotation says that the cordon is ours to undo (safety.md 13); neither is ever there without the other. A Node that
- * somebody else cordoned is left as it is.
+ * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon (safety.md 13). A
+ * Node that another client has cordoned is left unchanged.
  */
 export const cordonNode = stage(
     CORDONING,
@@ -35,14 +35,14 @@ export const cordonNode = stage(
     { retriesApi: true },
 );
 
-/** The turn to drain may have been waited for: by now somebody else's machine may have the name (safety.md 5). */
+/** Another machine may have taken the Node's name during the wait for a drain slot (safety.md 5). */
 function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { machineId }: NodeObject): void {
-    const decided = nodeNamed(clusterFacts.nodes, nodeName)?.machineId ?? "";
-    if (decided === "" || machineId === "" || decided === machineId) return;
+    const planned = nodeNamed(clusterFacts.nodes, nodeName)?.machineId ?? "";
+    if (planned === "" || machineId === "" || planned === machineId) return;
     throw new RefusedError({
         stage: CORDONING,
         host: inputs.host,
-        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${decided}`,
+        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${planned}`,
         advice: "The Node was not changed. Run again to plan from the current state.",
         topic: "other-machine",
     });
@@ -59,7 +59,7 @@ export const uncordonNode = stage(
         await removeEvictTaint(operation, node);
         if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
             return nothingToDo("not cordoned");
-        await schedulable(operation);
+        await makeSchedulable(operation);
     },
     { retriesApi: true },
 );
@@ -74,25 +74,25 @@ export const liftOwnCordon = stage(
         await removeEvictTaint(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
         await held.prove();
-        await schedulable(operation);
+        await makeSchedulable(operation);
     },
     { retriesApi: true, belongsTogether: true },
 );
 
-async function schedulable({ cluster, nodeName }: Operation): Promise<void> {
+async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> {
     await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
 }
 
 export interface DrainConditions {
     readonly turn: Pick<HeldLock, "prove">;
-    /** Given, the drain stops when the kubelet does. */
+    /** If set, the drain ends when the kubelet stops. */
     readonly watch?: KubeletWatch | undefined;
 }
 
 /**
- * Evicts what `kubectl drain --force --ignore-daemonsets --delete-emptydir-data` would, by the policy API, so that disruption
- * budgets hold (observed.md 13). A drain that does not end in time stops the removal only where `drain.onFailure`
- * says so. It goes on only while both the operation's lock and its turn to drain are held.
+ * Evicts the same pods as `kubectl drain --force --ignore-daemonsets --delete-emptydir-data`, and respects disruption budgets
+ * (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only while the operation
+ * holds both its lock and its drain slot.
  */
 export const drainNode = milestone(
     STAGE,

@@ -8,18 +8,15 @@ import type { DrainInputs } from "../../model/inputs";
 import { meetsAll, parseSelector } from "../../model/selector";
 import { type Outcome, withWarning } from "../stage";
 
-/**
- * Pods that are evicted at once. Thousands would stand in front of every other call to this API server, also those that renew our
- * locks.
- */
-const AT_ONCE = 50;
+/** Limits concurrent evictions. Thousands would delay every other request to this API server, including lock renewals. */
+const EVICTION_BATCH = 50;
 
-interface Tried {
+interface EvictionAttempt {
     readonly pod: PodObject;
     readonly eviction: Eviction;
 }
 
-/** One drain, round by round: evicts what is still there and looks what holds it. */
+/** The state of one drain. Each round evicts the remaining pods and reports what blocks them. */
 export class Drain {
     /** UIDs of the pods to evict. */
     private readonly selected = new Set<string>();
@@ -33,18 +30,18 @@ export class Drain {
         private readonly kube: Kube,
         private readonly nodeName: string,
         private readonly settings: DrainInputs,
-        /** Fails where the drain may not go on. */
+        /** Throws if the operation has lost its lock or its drain slot. */
         private readonly prove: () => Promise<void>,
     ) {}
 
     async round(): Promise<Look<Outcome>> {
         const all = await this.kube.podsOn(this.nodeName);
         const { pods, returned } = this.select(podsToEvict(all, this.settings));
-        const lost = await this.lostWithTheirKubelet(pods);
-        if (pods.length === lost.length) return { done: this.outcome(lost, returned) };
-        const tried = await this.evictEach(pods.filter((pod) => !pod.deleting));
+        const stuck = await this.stuckTerminating(pods);
+        if (pods.length === stuck.length) return { done: this.outcome(stuck, returned) };
+        const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting));
         const mirrors = all.filter(({ mirror }) => mirror).map((pod) => ({ pod, what: "mirror pods, left alone" }));
-        return { seen: describe(pods, [...holdsOf(pods, lost, tried), ...mirrors]) };
+        return { seen: describe(pods, [...blockersOf(pods, stuck, attempts), ...mirrors]) };
     }
 
     /**
@@ -65,40 +62,40 @@ export class Drain {
         return { pods: present.filter(isSelected), returned };
     }
 
-    private outcome(lost: readonly PodObject[], returned: readonly PodObject[]): Outcome {
+    private outcome(stuck: readonly PodObject[], returned: readonly PodObject[]): Outcome {
         const clause = (what: string, pods: readonly PodObject[]): string =>
             pods.length === 0 ? "" : `; ${what}: ${names(pods.map((pod) => ({ pod })))}`;
         const evicted = `${counted(this.selected.size, "pod")} evicted`;
         const left =
             clause("deleted against their disruption budget", this.deleted) +
-            clause("not waited for, because the kubelet is unreachable", lost) +
+            clause("not waited for, because the kubelet is unreachable", stuck) +
             clause("recreated on the cordoned node and left to stop with it", returned);
         return left === "" ? evicted : withWarning(`${evicted}${left}`);
     }
 
     /**
-     * Pods that are ending on a kubelet that has been away for a minute: only it could say that they have ended, so the API
-     * server would keep them until the Node is deleted. kubectl has `--skip-wait-for-delete-timeout` for them.
+     * Terminating pods whose kubelet has been down for a minute. Only the kubelet can confirm their termination, so they would
+     * remain until the Node is deleted. Compare kubectl's `--skip-wait-for-delete-timeout`.
      */
-    private async lostWithTheirKubelet(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
-        const ending = pods.filter((pod) => pod.deleting);
-        if (ending.length === 0) return [];
+    private async stuckTerminating(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
+        const terminating = pods.filter((pod) => pod.deleting);
+        if (terminating.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
-        const isAway = node === undefined || (!hasWorkingKubelet(node) && !isWobble(node, this.kube.now()));
-        return isAway ? ending : [];
+        const isKubeletDown = node === undefined || (!hasWorkingKubelet(node) && !isWobble(node, this.kube.now()));
+        return isKubeletDown ? terminating : [];
     }
 
-    private async evictEach(pods: readonly PodObject[]): Promise<Tried[]> {
-        const tried: Tried[] = [];
-        for (let at = 0; at < pods.length; at += AT_ONCE) {
+    private async evictEach(pods: readonly PodObject[]): Promise<EvictionAttempt[]> {
+        const attempts: EvictionAttempt[] = [];
+        for (let at = 0; at < pods.length; at += EVICTION_BATCH) {
             if (at > 0) await this.prove();
-            const group = pods.slice(at, at + AT_ONCE);
-            tried.push(...(await Promise.all(group.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
+            const group = pods.slice(at, at + EVICTION_BATCH);
+            attempts.push(...(await Promise.all(group.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
         }
-        return tried;
+        return attempts;
     }
 
-    /** A call that failed and may succeed later is a reason like any other: the other pods go on. */
+    /** Returns a retryable error as a result, so that the other pods are still evicted. */
     private async evict(pod: PodObject): Promise<Eviction> {
         const { deleteBlockedPodsAfter = Infinity } = this.settings;
         const grace = gracePeriodOf(this.settings);
@@ -116,7 +113,7 @@ export class Drain {
     }
 }
 
-/** Undefined stands for each pod's own. */
+/** Returns undefined if each pod's own grace period applies. */
 export function gracePeriodOf({ gracePeriod }: DrainInputs): number | undefined {
     return gracePeriod < 0 ? undefined : gracePeriod;
 }
@@ -126,50 +123,54 @@ export function podsToEvict(
     { podSelector }: Pick<DrainInputs, "podSelector">,
 ): PodObject[] {
     const selector = podSelector === undefined ? [] : (parseSelector(podSelector) ?? []);
-    return pods.filter((pod) => mustGo(pod) && meetsAll(pod.labels ?? {}, selector));
+    return pods.filter((pod) => isEvictable(pod) && meetsAll(pod.labels ?? {}, selector));
 }
 
-/** DaemonSets put their pods back at once, and mirror pods live in files on the host. What has ended goes in any case. */
-function mustGo({ mirror, ownerKind, phase }: PodObject): boolean {
+/** Skips mirror pods, which are defined by files on the host, and running DaemonSet pods, which would be recreated at once. */
+function isEvictable({ mirror, ownerKind, phase }: PodObject): boolean {
     const hasEnded = phase === "Succeeded" || phase === "Failed";
     return !mirror && (ownerKind !== "DaemonSet" || hasEnded);
 }
 
-/** What keeps a pod, and why where somebody said it. */
-interface Hold {
+/** What keeps a pod on the Node. `why` has the server's message or the finalizers. */
+interface Blocker {
     readonly pod: PodObject;
     readonly what: string;
     readonly why?: string;
 }
 
-function holdsOf(pods: readonly PodObject[], lost: readonly PodObject[], tried: readonly Tried[]): Hold[] {
-    const ending = pods.filter((pod) => pod.deleting && !lost.includes(pod));
+function blockersOf(
+    pods: readonly PodObject[],
+    stuck: readonly PodObject[],
+    attempts: readonly EvictionAttempt[],
+): Blocker[] {
+    const terminating = pods.filter((pod) => pod.deleting && !stuck.includes(pod));
     return [
-        ...tried.flatMap(refusalOf),
-        ...ending.map((pod) =>
+        ...attempts.flatMap(evictionBlocker),
+        ...terminating.map((pod) =>
             pod.finalizers.length === 0
                 ? { pod, what: "ending" }
                 : { pod, what: "waiting for finalizers", why: pod.finalizers.join(", ") },
         ),
-        ...lost.map((pod) => ({ pod, what: "not waited for, because the kubelet is unreachable" })),
+        ...stuck.map((pod) => ({ pod, what: "not waited for, because the kubelet is unreachable" })),
     ];
 }
 
-function refusalOf({ pod, eviction }: Tried): Hold[] {
+function evictionBlocker({ pod, eviction }: EvictionAttempt): Blocker[] {
     if (typeof eviction === "string") return [];
     return "blocked" in eviction
         ? [{ pod, what: "held by a disruption budget", why: eviction.blocked }]
         : [{ pod, what: "eviction fails", why: eviction.failed }];
 }
 
-function describe(pods: readonly PodObject[], holds: readonly Hold[]): string {
-    const kinds = [...new Set(holds.map(({ what }) => what))];
-    const told = kinds.map((kind) => `; ${kind}: ${names(holds.filter(({ what }) => what === kind))}`);
-    return `${counted(pods.length, "pod")} left: ${names(pods.map((pod) => ({ pod })))}${told.join("")}`;
+function describe(pods: readonly PodObject[], blockers: readonly Blocker[]): string {
+    const kinds = [...new Set(blockers.map(({ what }) => what))];
+    const clauses = kinds.map((kind) => `; ${kind}: ${names(blockers.filter(({ what }) => what === kind))}`);
+    return `${counted(pods.length, "pod")} left: ${names(pods.map((pod) => ({ pod })))}${clauses.join("")}`;
 }
 
-function names(holds: readonly Pick<Hold, "pod" | "why">[]): string {
+function names(blockers: readonly Pick<Blocker, "pod" | "why">[]): string {
     return shortList(
-        holds.map(({ pod, why }) => `${pod.namespace}/${pod.name}${why === undefined ? "" : ` (${why})`}`),
+        blockers.map(({ pod, why }) => `${pod.namespace}/${pod.name}${why === undefined ? "" : ` (${why})`}`),
     );
 }

@@ -1,4 +1,4 @@
-/** `drain.evictTaint` moves the pods off that a drain leaves, such as those of DaemonSets. */
+/** `drain.evictTaint` removes the pods that a drain leaves running, such as those of DaemonSets. */
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
@@ -33,7 +33,7 @@ export const applyEvictTaint = onlyWhere(
     ),
 );
 
-/** A taint that another client has set stays theirs. The annotation comes first, so that a killed run leaves no unknown taint. */
+/** Never claims another client's taint. The annotation is written first, so that a killed run leaves no untracked taint. */
 async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
     const { cluster, nodeName } = operation;
     const has = ({ taints }: NodeObject): boolean => taints.some((one) => identityOf(one) === identityOf(taint));

@@ -21,7 +21,7 @@ const TAINT_ATTEMPTS = 5;
 
 const MARKING = "marking the node";
 
-/** The end of a join, or of a change: the Node says whose it is, and the host that nothing is under way any more. */
+/** Completes a join or a change: records the owner on the Node, and clears the pending operation from the host's marker. */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await markNode(operation, deadline);
@@ -30,7 +30,7 @@ export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: Host
     await blankLeftToken(operation, deadline);
 });
 
-/** A node that is what it should be; what runs there is not looked at. `apiServer`: of its worker, where that is known. */
+/** Records ownership of an existing node without checking its pods. `apiServer`: the server that a worker uses, if known. */
 export const markAdopted = stage(
     MARKING,
     COMMAND_SECONDS,
@@ -43,14 +43,15 @@ export const markAdopted = stage(
 );
 
 /**
- * Says on the Node whose it is (safety.md 6) and, for a worker, which API server it depends on (safety.md 20); sets the
- * program's labels where the kubelet did not, because the Node is an older one or the labels are reserved.
+ * Annotates the Node with its owner (safety.md 6) and, for a worker, the API server that it depends on (safety.md 20). Also
+ * applies the program's labels, which the kubelet does not set if the Node already existed or the labels are reserved.
  */
-async function markNode(operation: HostOperation, deadline: Deadline, seen?: string): Promise<void> {
+async function markNode(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
     if (!runsWorkloads(operation)) return;
-    const apiServer = operation.kind === "worker" ? (seen ?? (await readApiServer(operation, deadline))) : undefined;
-    await bringLabels(operation, {});
-    await bringTaints(operation, { previous: [], all: false });
+    const apiServer =
+        operation.kind === "worker" ? (knownServer ?? (await readApiServer(operation, deadline))) : undefined;
+    await applyLabels(operation, {});
+    await applyTaints(operation, { previous: [], all: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
         [OWNER_ANNOTATION]: operation.inputs.owner,
         [TOKEN_ANNOTATION]: operation.token,
@@ -65,22 +66,22 @@ async function readApiServer({ target, inputs }: HostOperation, deadline: Deadli
     return (await target.probe(paths, deadline)).apiServer;
 }
 
-export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, bringLabels, { retriesApi: true });
+export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });
 
-/** `previous`: the taints that the program named before. */
+/** `previous`: the taints of the previous inputs. */
 export const reconcileTaints = milestone(
     "reconciling taints",
     COMMAND_SECONDS,
-    (operation: Operation, previous: readonly string[]) => bringTaints(operation, { previous, all: true }),
+    (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, all: true }),
     { retriesApi: true },
 );
 
 /**
- * Brings the Node's labels to what the program says (MKE 4 "Add nodes", "Node label reconciliation"): those given at installation
- * reach only a fresh Node. Labels of ours that the program dropped go; `previous` are those it had before, in case the Node
- * was never annotated. Everybody else's stay.
+ * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label reconciliation").
+ * Removes the labels that the program has dropped, and keeps those of other clients. `previous`: the labels of the previous
+ * inputs, in case the Node was never annotated.
  */
-async function bringLabels(
+async function applyLabels(
     { cluster, nodeName, inputs }: Operation,
     previous: Readonly<Record<string, string>>,
 ): Promise<Outcome> {
@@ -97,10 +98,10 @@ async function bringLabels(
 }
 
 /**
- * Brings the Node's taints to what the program says: kubelet gives them to a fresh Node only. Those of ours that the program
- * dropped go, everybody else's stay. `previous`: those that the program named before; `all`: `taintsAfter`.
+ * Applies the program's taints, because the kubelet sets them only on a new Node. Removes the taints that the program has
+ * dropped, and keeps those of other clients. See `taintsAfter` for `previous` and `all`.
  */
-async function bringTaints(
+async function applyTaints(
     { cluster, nodeName, inputs }: Operation,
     { previous, all }: { readonly previous: readonly string[]; readonly all: boolean },
 ): Promise<Outcome> {
@@ -108,7 +109,7 @@ async function bringTaints(
         const node = await cluster.kube.node(nodeName);
         if (node === undefined) return nothingToDo("there is no Node");
         const { taints, annotation } = taintsAfter(node, { wanted: inputs.taints, previous, all });
-        // Kubernetes itself sets and removes taints, at any moment.
+        // Kubernetes changes taints concurrently, so a conflict is retried.
         if (taints !== undefined && !(await cluster.kube.taintNode(nodeName, taints, node.resourceVersion))) continue;
         if (annotation !== undefined) await cluster.kube.annotateNode(nodeName, { [TAINTS_ANNOTATION]: annotation });
         return taints === undefined && annotation === undefined ? nothingToDo("up to date") : undefined;

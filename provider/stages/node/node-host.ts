@@ -24,7 +24,10 @@ export interface PodWait {
     readonly mayDeselect?: boolean;
 }
 
-/** The replacement of a dead node is urgent, and its pods may depend on a node that is down. A rebuild in a healthy cluster is no such case. */
+/**
+ * The replacement of a dead node does not wait: it is urgent, and its pods may depend on a node that is down. A rebuild in an
+ * otherwise healthy cluster does wait.
+ */
 export function waitsForPods({ inputs, isRepair, progress, clusterFacts, nodeName }: NodeHost): boolean {
     const isOnlyFault =
         progress.origin === "rebuilt" && clusterFacts.nodes.every(({ name, ready }) => ready || name === nodeName);

@@ -14,7 +14,7 @@ import { type PodNetwork, ROUTER_CONFIG } from "../../model/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
 import type { NodeHost, PodWait } from "./node-host";
 
-/** The controller manager assigns them after the Node has registered. */
+/** The controller manager assigns pod CIDRs after the Node has registered. */
 export function withPodCidrs(node: NodeObject): Look<NodeObject> {
     return assignedCidrs(node).length > 0 ? { done: node } : { seen: `Node ${node.name} has no pod CIDR` };
 }

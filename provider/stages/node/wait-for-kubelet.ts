@@ -15,7 +15,7 @@ import { tryBalancer } from "./balancer";
 import { expectedOf, type PodWait } from "./node-host";
 
 const STAGE = "waiting for kubelet";
-const RESTARTS_TO_GIVE_UP = 3;
+const MAX_RESTARTS = 3;
 
 /** Call right after k0s was started: a worker's new kubelet renews its Lease seconds before k0s responds. */
 export async function beginKubeletStart(operation: HostOperation, deadline: Deadline): Promise<void> {
@@ -82,7 +82,7 @@ async function watchKubelet(
         progress.kubeletStart = start;
         if (hasSettled(start) || (await suffices(start))) return { done: true };
         if (!listens || node === undefined)
-            await requireServiceStays(operation, { stage: title, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+            await requireServiceStays(operation, { stage: title, restarts: MAX_RESTARTS }, deadline);
         if (!listens) return { seen: `nothing listens on port ${port}` };
         if (node === undefined) return { seen: `Node ${nodeName} is not registered` };
         return { seen: `the kubelet is running, but is not renewing the Lease of Node ${nodeName}` };

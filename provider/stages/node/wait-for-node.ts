@@ -19,8 +19,8 @@ import { waitForPods } from "./wait-for-pods";
 const STAGE = "waiting for the Node";
 const RETURNING = "waiting for the remaining pods";
 const CHECKING = "checking the pod CIDR";
-/** A worker may need a second start until the API server it joins through answers. */
-const RESTARTS_TO_GIVE_UP = 3;
+/** A worker may restart once before the API server that it joins through responds. */
+const MAX_RESTARTS = 3;
 
 /**
  * Waits until the Node is registered by this machine and, unless `waitFor` is "registered", until it is Ready and runs pods. A plain
@@ -34,7 +34,7 @@ export const waitForNode = afterNetworkCheck(
     ),
 );
 
-/** The same where its token goes with the wait: a k0s that has not registered by then never would. */
+/** Like `waitForNode`, but not interrupted: the join token is revoked after this wait, and k0s could not register later. */
 export const seeNodeJoin = afterNetworkCheck(
     milestone(
         STAGE,
@@ -53,8 +53,8 @@ interface LastProof extends Pick<PodWait, "mayDeselect"> {
 export const waitForPendingChecks = onlyWhere(
     (operation: HostOperation, { followsHook }: LastProof) => {
         const { baseline = {}, health = {} } = operation.progress;
-        const isOpen = followsHook || Object.keys(regressions(baseline, health)).length > 0;
-        return isOpen && runsWorkloads(operation) && !isAccepted(operation);
+        const needsRecheck = followsHook || Object.keys(regressions(baseline, health)).length > 0;
+        return needsRecheck && runsWorkloads(operation) && !isAccepted(operation);
     },
     milestone(
         RETURNING,
@@ -95,7 +95,7 @@ const checkPodNetwork = onlyWhere(
                 deadline,
                 look: async () => {
                     last = await operation.cluster.kube.node(operation.nodeName);
-                    return judgeNode(operation, last, deadline, withPodCidrs);
+                    return checkRegistration(operation, last, deadline, withPodCidrs);
                 },
                 advice: () => adviceFor(operation, last),
             });
@@ -106,12 +106,12 @@ const checkPodNetwork = onlyWhere(
 
 async function untilReady(
     operation: HostOperation,
-    patience: Pick<WaitOptions<NodeObject>, "seesItThrough">,
+    options: Pick<WaitOptions<NodeObject>, "seesItThrough">,
     deadline: Deadline,
 ): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const wait = { stage: STAGE, deadline };
-    let node = await untilNodeReady(operation, { ...wait, ...patience });
+    let node = await untilNodeReady(operation, { ...wait, ...options });
     // A host that was reset has only routes left. `checkPodNetwork` skips it, because its new cluster may assign no pod CIDRs.
     if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
     await waitForPods(operation, node, wait, async (hasStartedPod) => {
@@ -131,7 +131,7 @@ function untilNodeReady(
         ...wait,
         look: async () => {
             last = await operation.cluster.kube.node(operation.nodeName);
-            return judgeNode(operation, last, wait.deadline, (found) =>
+            return checkRegistration(operation, last, wait.deadline, (found) =>
                 found.ready || isRegistrationEnough(operation, found)
                     ? { done: found }
                     : { seen: describeNotReady(found) },
@@ -149,22 +149,22 @@ function adviceFor({ kind, target, nodeName }: HostOperation, node: NodeObject |
     return `${check} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
 }
 
-async function judgeNode(
+async function checkRegistration(
     operation: HostOperation,
     node: NodeObject | undefined,
     deadline: Deadline,
-    judgeOwn: (node: NodeObject) => Look<NodeObject>,
+    checkOwnNode: (node: NodeObject) => Look<NodeObject>,
 ): Promise<Look<NodeObject>> {
     if (node?.ready !== true) refuseRenamed(operation);
     if (node === undefined) {
-        await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+        await requireServiceStays(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
         return { seen: `Node ${operation.nodeName} is not registered` };
     }
-    // A Node of that name may be an older machine's until the new kubelet has taken it over.
+    // The Node may still describe an earlier machine, until the new kubelet updates it.
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
         return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
-    return judgeOwn(node);
+    return checkOwnNode(node);
 }
 
 /** The kubelet itself must have reported. A Node that was Ready before a restart has to become Ready again. */
@@ -173,7 +173,10 @@ function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: Nod
     return inputs.waitFor === "registered" && node.notReadyReason !== undefined && !wasReady;
 }
 
-/** A wait would only end with its limit. A host without a service tells nothing of the name that it will have. */
+/**
+ * Fails at once if the kubelet would register under another name, because the wait could only time out. A host without a k0s
+ * service passes, because its future name is unknown.
+ */
 export function refuseRenamed({ hostFacts, nodeName }: HostOperation): void {
     const name = renamedTo(hostFacts, nodeName);
     if (name === undefined) return;

@@ -34,17 +34,17 @@ export async function waitForPods(
     wait: PodWait,
     confirm?: (hasStartedPod: boolean) => Promise<void>,
 ): Promise<void> {
-    const patience = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
-    const first = await untilPodsReady(host, node, wait, patience);
+    const gracePeriod = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
+    const first = await untilPodsReady(host, node, wait, gracePeriod);
     const network = await proveNetwork(host, node, first.expected, wait);
     await confirm?.(network[CHECK.address]?.status === "ok");
-    const last = await untilPodsReady(host, node, wait, patience);
+    const last = await untilPodsReady(host, node, wait, gracePeriod);
     host.progress.health = { ...last.health, ...network };
     for (const warning of new Set(warningsAfter(host, last, network)))
         host.log.warn(redactedLine(warning, host.inputs));
 }
 
-function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, patience: Deadline): Promise<NodePods> {
+function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, gracePeriod: Deadline): Promise<NodePods> {
     return explainedWait(host, {
         ...wait,
         look: async () => {
@@ -57,7 +57,7 @@ function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, patienc
             const mayDeselect = wait.mayDeselect === true || lacksLabels;
             let health = { ...found.health, ...(!mayDeselect && deselected(baseline, found)) };
             const isOverdue =
-                patience.expired && wait.required === undefined && unmet(baseline, health, wait) !== undefined;
+                gracePeriod.expired && wait.required === undefined && unmet(baseline, health, wait) !== undefined;
             if (isOverdue && (await mayAwaitEndOfTurn(host, found.node)))
                 health = withAddOnsPending(health, found.daemonSets);
             return unmet(found.expected, health, wait) ?? { done: { ...found, health } };
@@ -98,7 +98,7 @@ async function untilTrafficFlows(
     wait: PodWait,
 ): Promise<NodeHealth> {
     const { baseline } = host.progress;
-    const patience = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
+    const gracePeriod = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
     // Other nodes may have joined since a new node's facts were gathered.
     const observed = baseline ? host : { ...host, clusterFacts: { nodes: await host.cluster.kube.nodes() } };
     let isDenied = false;
@@ -120,7 +120,7 @@ async function untilTrafficFlows(
                 const others = filterHealth(expected, (check) => check !== CHECK.local);
                 return unmet(others, health, wait) ?? { done: health };
             }
-            const isolation = patience.expired ? undefined : describeIsolation(health);
+            const isolation = gracePeriod.expired ? undefined : describeIsolation(health);
             return unmet(expected, health, wait) ?? (isolation === undefined ? { done: health } : { seen: isolation });
         },
     });

@@ -178,7 +178,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "pods of DaemonSets are evicted",
-        edits: [does("stages/node/drain-round", "mustGo", "return true;")],
+        edits: [does("stages/node/drain-round", "isEvictable", "return true;")],
         in: CALM,
     },
     {
