@@ -5,7 +5,6 @@ import type { DeclaredGroup, DeclaredHost, Links } from "../provider/model/manif
 import { declareGroup, manifestFor } from "./manifest";
 import { lifecycleIn, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
-import type { Place } from "./components/hosts";
 import type { Dependents } from "./dependents";
 import { linksOf } from "./links";
 import { ownerIn } from "./owner";
@@ -17,9 +16,17 @@ type Settings = Pick<
     "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks"
 >;
 
+interface ComponentHost extends Settings {
+    readonly key: string;
+    /** The name of the host's node resource. */
+    readonly name: string;
+    readonly host: pulumi.Input<string>;
+    readonly opts?: pulumi.CustomResourceOptions;
+}
+
 interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
-    readonly places: readonly Place<Settings>[];
+    readonly places: readonly ComponentHost[];
     readonly settings: Settings;
     readonly links: Links | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
@@ -105,7 +112,7 @@ function hostList({ places, sharesAddresses }: Declaration): pulumi.Input<string
     return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
 }
 
-function listed({ key, onUnreachable, opts = {} }: Place<Settings>, host: unknown): ListedHost {
+function listed({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
     const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
     return { key, ...plainHost(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
 }

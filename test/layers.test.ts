@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join, posix } from "node:path";
 import { describe, it } from "mocha";
@@ -13,9 +13,7 @@ interface Use {
     readonly of: string;
 }
 
-const FILES = readdirSync(PROVIDER, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts"))
-    .map((name) => name.replaceAll("\\", "/").replace(/\.ts$/, ""));
+const FILES = filesIn(".");
 const USES = FILES.flatMap((from) => usesOf(from));
 
 /** What the code of each folder may run of others, besides `model` and `basics`; `.` is the entry. */
@@ -46,22 +44,6 @@ describe("the folders of the provider", () => {
         assert.deepEqual(USES.filter(isForbidden).map(inWords), []);
     });
 
-    it("hold no circle of files", () => {
-        const cleared = new Set<string>();
-        const circleFrom = (file: string, way: readonly string[]): readonly string[] | undefined => {
-            if (way.includes(file)) return [...way.slice(way.indexOf(file)), file];
-            if (cleared.has(file)) return undefined;
-            const next = USES.filter(({ from }) => from === file).map(({ of }) => of);
-            const circle = next.map((one) => circleFrom(one, [...way, file])).find((one) => one !== undefined);
-            cleared.add(file);
-            return circle;
-        };
-        assert.deepEqual(
-            FILES.map((file) => circleFrom(file, [])).find((circle) => circle !== undefined),
-            undefined,
-        );
-    });
-
     it("know nothing of Pulumi, and other packages only in the adapters", () => {
         const packages = USES.filter(({ of }) => !FILES.includes(of) && !of.startsWith("node:"));
         assert.deepEqual(packages.filter(({ from }) => folderOf(from) !== "adapters").map(inWords), []);
@@ -76,6 +58,12 @@ describe("the folders of the provider", () => {
         assert.ok(loaded.some(({ of }) => of === "ssh2"));
         assert.deepEqual(loaded.filter(({ of }) => !(of in dependencies)).map(inWords), []);
     });
+});
+
+describe("imports, including those of types,", () => {
+    for (const [name, folder] of Object.entries({ provider: ".", sdk: "../sdk", cli: "../cli" })) {
+        it(`form no cycle in ${name}/`, () => assert.equal(cycleAmong(filesIn(folder))?.join(" → "), undefined));
+    }
 });
 
 describe("the command line", () => {
@@ -101,6 +89,25 @@ describe("the command line", () => {
         );
     });
 });
+
+/** Paths are relative to `provider/`, without the extension. */
+function filesIn(folder: string): string[] {
+    return readdirSync(join(PROVIDER, folder), { recursive: true, encoding: "utf8" })
+        .filter((name) => name.endsWith(".ts"))
+        .map((name) => posix.join(folder, name.replaceAll("\\", "/").replace(/\.ts$/, "")));
+}
+
+function cycleAmong(files: readonly string[]): readonly string[] | undefined {
+    const unvisited = new Set(files);
+    const cycleFrom = (file: string, path: readonly string[]): readonly string[] | undefined => {
+        if (path.includes(file)) return [...path.slice(path.indexOf(file)), file];
+        if (!unvisited.delete(file)) return undefined;
+        return usesOf(file)
+            .map(({ of }) => cycleFrom(of, [...path, file]))
+            .find(Boolean);
+    };
+    return files.map((file) => cycleFrom(file, [])).find(Boolean);
+}
 
 function isForbidden({ from, of }: Use): boolean {
     const [user, used] = [folderOf(from), folderOf(of)];
@@ -135,5 +142,5 @@ function loadedBy(from: string): string[] {
 function resolved(from: string, module: string): string {
     if (!module.startsWith(".")) return module;
     const path = posix.join(posix.dirname(from), module);
-    return FILES.includes(path) ? path : `${path}/index`;
+    return existsSync(join(PROVIDER, `${path}.ts`)) ? path : posix.join(path, "index");
 }
