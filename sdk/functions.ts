@@ -1,11 +1,14 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { InputError, MkeError } from "../provider/basics/errors";
+import type { Pending } from "../provider/inspect/pending";
 import type { Bag } from "../provider/model/bag";
 import type { ClusterReport } from "../provider/model/report";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
-import { pendingFor } from "./pending";
+import { MkeControllerNode } from "./controller-node";
+import { MkeNode } from "./node";
 import { showPlainly } from "./program-error";
 import { sdk } from "./program-sdk";
+import { internalsOf } from "./sdk-internals";
 
 /** Arguments that locate a cluster, common to all functions. */
 export interface LookArgs {
@@ -169,4 +172,18 @@ function isMocked(): boolean {
 
 function mocked(name: string, args: object): Promise<unknown> {
     return sdk.runtime.invoke(`mke:index:${name}`, args);
+}
+
+/** What a previewed run has yet to create, among the resources that the value depends on. Their IDs are unknown. */
+async function pendingFor(value: pulumi.Output<unknown>): Promise<Pending> {
+    const controllers: string[] = [];
+    let hasMachines = false;
+    for (const resource of await internalsOf(value).allResources()) {
+        if (!sdk.CustomResource.isInstance(resource) || (await internalsOf(resource.id).isKnown)) continue;
+        // A node whose address is fixed is tied to its machine by `triggers`.
+        hasMachines ||= !(resource instanceof MkeNode) || !(await internalsOf(resource.triggers).isKnown);
+        const host = resource instanceof MkeControllerNode ? await internalsOf(resource.host).promise() : undefined;
+        if (host !== undefined) controllers.push(host);
+    }
+    return { controllers, hasMachines };
 }

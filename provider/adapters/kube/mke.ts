@@ -14,8 +14,7 @@ import { type Tree, treeOf } from "../tree";
 import { type Calls, type CustomKind, unless } from "./calls";
 import { KubeError } from "./errors";
 import { Fields } from "./fields";
-import type { WorkerConfig } from "../../model/worker-config";
-import { readWorkerConfig } from "./worker-config";
+import { type WorkerConfig, workerConfigName } from "../../model/worker-config";
 
 const MKE_NAMESPACE = "mke";
 const MKE: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };
@@ -117,7 +116,10 @@ export class MkeClient implements MkeKube {
     }
 
     workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined> {
-        return readWorkerConfig(this.calls, profile, k0sVersion);
+        const name = encodeURIComponent(workerConfigName(profile, k0sVersion));
+        return this.calls.find(async ({ get }) =>
+            parseWorkerConfig(await get(`/api/v1/namespaces/kube-system/configmaps/${name}`)),
+        );
     }
 
     async dockerConfig(secretName: string): Promise<string | undefined> {
@@ -183,6 +185,18 @@ function parseRelease(json: unknown): MkeReleaseObject {
         version: release.inner("spec").text("version") || undefined,
         ready,
         state: reported ?? (ready ? "ready" : "no status"),
+    };
+}
+
+/** Each value in `data` is JSON; an address is `host:port` (k0s 1.36.3, pkg/component/worker/config). */
+function parseWorkerConfig(json: string): WorkerConfig {
+    const data = Object.entries(Fields.of(JSON.parse(json)).map("data"));
+    const values = Fields.of(Object.fromEntries(data.map(([key, value]) => [key, JSON.parse(value)])));
+    const pause = values.inner("pauseImage");
+    return {
+        apiServers: values.texts("apiServerAddresses").map((address) => address.replace(/^\[|\]?:\d+$/g, "")),
+        allowsCgroupV1: values.inner("kubeletConfiguration").flag("failCgroupV1") === false,
+        ...(pause.has("image") && { pauseImage: `${pause.needed("image")}:${pause.needed("version")}` }),
     };
 }
 

@@ -1,5 +1,7 @@
 /** The task that repairs or rebuilds a node, and applies what the program has changed. */
+import { MkeError, RefusedError } from "../../basics/errors";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import type { RebuildRemoval } from "../../decide/plans/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead";
 import { isOtherMachine } from "../../decide/state/identity";
@@ -10,11 +12,13 @@ import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/ta
 import type { NodeInputs } from "../../model/inputs";
 import type { FoundOutputs, KnownNode } from "../../model/outputs";
 import type { Work } from "../../model/turn";
+import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { mayRemoveDead } from "../../run/permissions";
 import type { TurnQueue } from "../../run/rollout";
 import { recordResource } from "../../stages/membership/record-resource";
 import { changedInputs, isStoredOnly, requestsRestart } from "../../state/diff";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { joinAfterRebuild } from "../create/candidate";
 import { addUnder, awaitFirstBoot, type JoinOptions } from "../create/join";
 import { foundIn } from "../found";
 import { operationOf, type PoolRound, whileAway } from "../reconcile/operation";
@@ -23,7 +27,6 @@ import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
-import { checkRebuild } from "./check-rebuild";
 import { applyTurn, blockedBy, type BlockedTurn, queueOf } from "./turn";
 
 /** Changes of these inputs need the cluster, but not the host. */
@@ -146,4 +149,16 @@ async function rebuild(
         await remove({ ...round, hasSlot: true });
         return addUnder({ failed, isRepair: true }, { ...round, session: { ...session, state }, hasSlot: true });
     });
+}
+
+/** A rebuild removes nothing unless the host could join again (safety.md 12). */
+async function checkRebuild(round: Round<RebuildRemoval>): Promise<void> {
+    const { host } = round.facts;
+    if (host === undefined) return;
+    try {
+        await checkAheadOfJoin(...joinAfterRebuild(round, host));
+    } catch (error) {
+        if (!(error instanceof MkeError) || error.retryable) throw error;
+        throw new RefusedError({ ...error.details, what: `it cannot be added again: ${error.details.what}` });
+    }
 }

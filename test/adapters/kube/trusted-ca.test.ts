@@ -3,8 +3,7 @@ import { connect, createServer } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
 import { before, describe, it } from "mocha";
-import { contextOf } from "../../../provider/adapters/kube/tls-context";
-import { trustedCa } from "../../../provider/adapters/kube/trusted-ca";
+import { contextOf, trustedCa } from "../../../provider/adapters/kube/tls-context";
 import { TestCa } from "../../world/support/pki";
 
 describe("the CA that a controller's API server is held to", () => {
