@@ -108,12 +108,12 @@ async function attemptOnce(acquisition: Acquisition, observer: LeaseObserver): P
 }
 
 async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promise<Attempt> {
-    const before = await checkConflicts(acquisition, observer);
+    const before = await checkConflicts(acquisition, observer, { isFinal: false });
     if (!("name" in before)) return before;
     const taken = await take(acquisition, observer, before.name);
     if (!("held" in taken)) return taken;
     try {
-        const after = await checkConflicts(acquisition, observer);
+        const after = await checkConflicts(acquisition, observer, { isFinal: true });
         if ("name" in after) return taken;
         await taken.held.release(false);
         return after;
@@ -127,6 +127,7 @@ async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promi
 async function checkConflicts(
     { kube, kind, holder, log }: Acquisition,
     observer: LeaseObserver,
+    { isFinal }: { readonly isFinal: boolean },
 ): Promise<Blocked | Missing | { readonly name: string }> {
     const leases = await allLocks(kube());
     // Observe every Lease, so that their expiry timers run concurrently.
@@ -141,7 +142,7 @@ async function checkConflicts(
         inUse.push(lease);
     }
     const room = roomFor(kind);
-    const missing = isTurn(kind) ? await awayWithoutTurn(kind, inUse) : [];
+    const missing = isTurn(kind) ? await awayWithoutTurn(kind, inUse, isFinal) : [];
     if (inUse.length + missing.length <= room) return { name: leaseToTake(kind, inUse) };
     const dead = inUse.filter((lease) => stale.has(lease));
     const living = inUse.find((lease) => !stale.has(lease));

@@ -12,8 +12,11 @@ export interface Away {
     readonly node: string;
     /** How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but still counts against others. */
     readonly limit: number;
-    /** Returns the names of the pool's unavailable nodes, whether or not they hold a turn. */
-    readonly others: () => Promise<readonly string[]>;
+    /**
+     * Returns the names of the pool's unavailable nodes, whether or not they hold a turn. If `isFinal`, the result grants the turn and
+     * must be fresh. Otherwise it only avoids taking the Lease in vain, and may miss a node.
+     */
+    readonly others: (isFinal: boolean) => Promise<readonly string[]>;
 }
 
 const DRAIN_PREFIX = "pulumi-mke-drain-";
@@ -48,11 +51,15 @@ export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
 }
 
 /** The names of the pool's unavailable nodes that hold no turn. */
-export async function awayWithoutTurn(turn: Turn, inUse: readonly LeaseObject[]): Promise<readonly string[]> {
+export async function awayWithoutTurn(
+    turn: Turn,
+    inUse: readonly LeaseObject[],
+    isFinal: boolean,
+): Promise<readonly string[]> {
     if ("drain" in turn || turn.away.limit === Infinity) return [];
     const { node, others } = turn.away;
     const counted = [leaseOfAway(node), ...inUse.map(({ name }) => name)];
-    return (await others()).filter((name) => !counted.includes(leaseOfAway(name)));
+    return (await others(isFinal)).filter((name) => !counted.includes(leaseOfAway(name)));
 }
 
 export function annotationsOfTurn(turn: Turn): Record<string, string> {

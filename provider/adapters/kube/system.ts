@@ -62,16 +62,16 @@ function qualified(namespace: string | undefined, name: string): string {
 
 /** undefined for an application's pod, and for a pod that has completed, except a probe, which must be found to be deleted. */
 export function parseSystemPod(json: unknown): SystemPod | undefined {
+    const pod = Fields.of(json);
+    const owners = pod.inner("metadata").list("ownerReferences");
+    const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
+    if (pod.inner("metadata").needed("namespace") !== NAMESPACE && daemonSet === undefined) return undefined;
     const { name: ownName, namespace, phase, mirror, labels, deleting, ready = false } = parsePod(json);
     const name = qualified(namespace, ownName);
     const label = namespace === NAMESPACE ? labels?.[COMPONENT_LABEL] : undefined;
     if (phase === "Succeeded" && label !== PROBE) return undefined;
-    const pod = Fields.of(json);
     const status = pod.inner("status");
     const containers = status.list("containerStatuses");
-    const owners = pod.inner("metadata").list("ownerReferences");
-    const daemonSet = owners.find((owner) => owner.text("kind") === "DaemonSet")?.text("name");
-    if (namespace !== NAMESPACE && daemonSet === undefined) return undefined;
     const changed = conditionOf(status, "Ready")?.time("lastTransitionTime");
     const restarts = containers.flatMap(restartOf);
     return {

@@ -42,8 +42,12 @@ export function whileAway<T>(
     const { session, facts, isPooled = false, hasSlot, departing = [] } = round;
     const { role, pool = isPooled && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
     if (pool === undefined || hasSlot === true) return action();
-    const others = async (): Promise<readonly string[]> =>
-        awayIn(pool.name, await session.cluster.kube.nodes()).filter((name) => !departing.includes(name));
+    let { nodes } = facts.cluster;
+    const unavailable = (): string[] => awayIn(pool.name, nodes).filter((name) => !departing.includes(name));
+    const others = async (isFinal: boolean): Promise<readonly string[]> => {
+        if (isFinal || unavailable().length > 0) nodes = await session.cluster.kube.nodes();
+        return unavailable();
+    };
     const limit = mostAway(pool, facts.nodeName, facts.cluster.nodes);
     return inSlot(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }, wasChanged, action);
 }

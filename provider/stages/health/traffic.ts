@@ -122,16 +122,16 @@ async function destinations(
     if (chosen.length === 0) return [];
     const hasBridges = (await kube.system.podsOn(nodeName)).some(({ component }) => component === "kube-router");
     const found = chosen.map(async (peer) => {
+        const firstUsable = (addresses: readonly string[]): Destination | undefined =>
+            addresses
+                .map((address) => ({ check: `${OUTBOUND_CHECK}${address}@${peer.name}`, nodeName: peer.name, address }))
+                .find(({ check }) => baseline === undefined || reached.includes(check));
+        const bridge = hasBridges ? firstUsable(assignedCidrs(peer).map(gatewayOf)) : undefined;
+        if (bridge !== undefined) return bridge;
         const pods = (await kube.system.podsOn(peer.name)).filter(
             ({ ready, deleting, component }) => ready && !deleting && component !== PROBE,
         );
-        const addresses = [
-            ...(hasBridges ? assignedCidrs(peer).map(gatewayOf) : []),
-            ...pods.flatMap(({ address }) => address ?? []),
-        ];
-        return addresses
-            .map((address) => ({ check: `${OUTBOUND_CHECK}${address}@${peer.name}`, nodeName: peer.name, address }))
-            .find(({ check }) => baseline === undefined || reached.includes(check));
+        return firstUsable(pods.flatMap(({ address }) => address ?? []));
     });
     return (await Promise.all(found)).filter((destination) => destination !== undefined);
 }

@@ -2,6 +2,7 @@ import { BALANCER_CASES } from "./balancer-cases";
 import type { RolloutCase } from "./fleet";
 import { MACHINE_CASES } from "./machine-cases";
 import { MAINTENANCE_CASES } from "./maintenance-cases";
+import { REQUEST_CASES } from "./request-cases";
 import { RISK_CASES } from "./risk-cases";
 import { SUCCESSOR_CASES } from "./successor-cases";
 import { TABLE_CASES } from "./table-cases";
@@ -15,4 +16,5 @@ export const ROLLOUT_CASES: readonly RolloutCase[] = [
     ...TABLE_CASES,
     ...BALANCER_CASES,
     ...MACHINE_CASES,
+    ...REQUEST_CASES,
 ];
