@@ -23,8 +23,8 @@ export const MAX_WITNESSES = 3;
 /** A node whose health is measured. Without `target`, the checks that start on its host are left out. */
 export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
     readonly target?: HostView | undefined;
-    /** The Nodes to choose peers from. Without them, every call lists all Nodes. */
-    readonly clusterFacts?: Pick<ClusterFacts, "nodes">;
+    /** The Nodes to choose peers from. */
+    readonly clusterFacts: Pick<ClusterFacts, "nodes">;
 }
 
 /** `pod`: the probe pod's address, if it has one. With a `baseline`, only the destinations that it reached are tried. */
@@ -33,9 +33,8 @@ export async function checkTraffic(
     pod: string | undefined,
     baseline?: NodeHealth,
 ): Promise<NodeHealth> {
-    const { cluster, nodeName, target } = observed;
-    const nodes = observed.clusterFacts?.nodes ?? (await cluster.kube.nodes());
-    const peers = nodes.filter((node) => node.name !== nodeName && isInService(node));
+    const { cluster, clusterFacts, nodeName, target } = observed;
+    const peers = clusterFacts.nodes.filter((node) => node.name !== nodeName && isInService(node));
     const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
     const outbound = target === undefined ? [] : await destinations(observed, peers, baseline);
     const checks: Record<string, Promise<CheckOutcome | undefined>> = {
