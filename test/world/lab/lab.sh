@@ -35,7 +35,7 @@ base() {
   echo 'lab ALL=(ALL) NOPASSWD:ALL' > "$b/etc/sudoers.d/lab"; chmod 440 "$b/etc/sudoers.d/lab"
   ln -sfn /usr/lib/cni "$b/opt/cni/bin"
   cat > "$b/etc/cni/net.d/10-lab.conflist" <<'EOF'
-{"cniVersion":"0.4.0","name":"lab","plugins":[{"type":"bridge","bridge":"cni0","isGateway":true,"ipam":{"type":"host-local","ranges":[[{"subnet":"10.244.0.0/24"}]]}}]}
+{"cniVersion":"0.4.0","name":"lab","plugins":[{"type":"bridge","bridge":"cni0","isDefaultGateway":true,"ipam":{"type":"host-local","ranges":[[{"subnet":"10.244.0.0/24"}]]}}]}
 EOF
   # Without CAP_SYS_RESOURCE a container's oom_score_adj cannot be lowered, and runc refuses every pod.
   cat > "$b/usr/local/sbin/runc" <<'EOF'
