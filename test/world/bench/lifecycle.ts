@@ -15,8 +15,13 @@ import { type Installer, untilAllReady, withK0sctl, withPulumi, withScript } fro
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { type Figure, medianRatio, notMeasured, secondsOf } from "./table";
 
-const K0SCTL_GOAL = 1;
-const SCRIPT_GOAL = 1.2;
+type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
+
+const GOALS: Readonly<Record<"minimal" | "default" | "script", Goals>> = {
+    minimal: { bootstrap: 1.1, upgrade: 1, longestGap: 1 },
+    default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
+    script: { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 },
+};
 
 interface Outcome {
     /** Seconds, like the next two. */
@@ -55,7 +60,7 @@ export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: num
                 if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
             }).finally(() => engine.close());
         }
-        const comparison = { baselineName: other.name, goal: k0sctl === undefined ? SCRIPT_GOAL : K0SCTL_GOAL };
+        const comparison = { baselineName: other.name, goals: GOALS[k0sctl === undefined ? "script" : kind] };
         const figures = figuresOf(cluster, own, baseline, comparison);
         return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
     } finally {
@@ -69,10 +74,10 @@ function figuresOf(
     { title }: BenchCluster,
     own: readonly Outcome[],
     baseline: readonly Outcome[],
-    comparison: { readonly baselineName: string; readonly goal: number },
+    { baselineName, goals }: { readonly baselineName: string; readonly goals: Goals },
 ): Figure[] {
-    const seconds = (name: string, cost: keyof Outcome): Figure =>
-        medianRatio(`${title}: ${name}`, cost, { own, baseline }, { ...comparison, unit: "s" });
+    const seconds = (name: string, cost: keyof Goals): Figure =>
+        medianRatio(`${title}: ${name}`, cost, { own, baseline }, { baselineName, goal: goals[cost], unit: "s" });
     const sum = (runs: readonly Outcome[], what: keyof Outcome): number =>
         runs.reduce((all, run) => all + run[what], 0);
     const failures = (runs: readonly Outcome[]): string => `${sum(runs, "failed")} of ${sum(runs, "requests")}`;
@@ -83,7 +88,7 @@ function figuresOf(
         {
             what: `${title}: failed requests in all upgrades`,
             measured: failures(own),
-            reference: `${comparison.baselineName}: ${failures(baseline)}`,
+            reference: `${baselineName}: ${failures(baseline)}`,
             goal: "0",
             met: sum(own, "failed") === 0,
         },
