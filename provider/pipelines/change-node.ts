@@ -27,6 +27,7 @@ import { waitForRestarted } from "./restart";
 import {
     dropFilesExcept,
     giveUpLeadership,
+    removeOldBundles,
     removeOldDropIns,
     rollBackUpgrade,
     switchVersion,
@@ -107,7 +108,11 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
     if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, stopped);
     return (
         upgrade?.restart && [
-            step(switchVersion, { changes, stopped, replaceBinary: step(swapBinary, upgrade) }),
+            step(switchVersion, {
+                changes,
+                stopped,
+                replaceBinary: [step(swapBinary, upgrade), step(removeOldBundles, changes)],
+            }),
             step(verifySwitched, upgrade),
         ]
     );

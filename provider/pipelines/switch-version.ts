@@ -1,5 +1,6 @@
 import type { Rollback } from "../decide/plans/plan-rollback";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
+import { isBundle } from "../model/image-bundles";
 import type { NodeInputs } from "../model/inputs";
 import { isContainerdDropIn } from "../model/upgrade";
 import { relabelSelinux } from "../stages/files/label-selinux";
@@ -50,6 +51,12 @@ export const switchVersion = pipeline((operation: HostOperation, { changes, repl
 /** Other obsolete files stay until the settings that refer to them have changed. */
 export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
     step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
+);
+
+/** Follows the swap of the binary, because k0s imports every bundle before it starts the kubelet. The images stay in containerd. */
+export const removeOldBundles = pipeline(
+    ({ inputs }: HostOperation, changes: FileChanges) =>
+        changes.files && step(dropFilesExcept, changes, (path) => !isBundle(path, inputs)),
 );
 
 /** Removes the files that the program no longer lists, except those of the last successful run that `stays` selects. */

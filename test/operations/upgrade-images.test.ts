@@ -51,7 +51,7 @@ describe("image bundles in an upgrade", function () {
         ["a new name", "b.tar"],
         ["the old name", "a.tar"],
     ] as const) {
-        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node is upgraded`, async () => {
+        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node restarts`, async () => {
             const inputs = { ...(await start()), ...bundle(name, "new") };
             const atRestart: unknown[] = [];
             world.sim.onEvent((event) => {
@@ -63,8 +63,8 @@ describe("image bundles in an upgrade", function () {
 
             const both = ["new", "old"];
             assert.deepEqual(atRestart, [
-                [both, both],
                 [["new"], both],
+                [["new"], ["new"]],
             ]);
             assert.deepEqual(imagesOn("w1"), ["new"]);
             for (const node of ["c1", "w1"] as const)
@@ -78,6 +78,34 @@ describe("image bundles in an upgrade", function () {
             assert.deepEqual(
                 uploads.map(({ values }) => values?.["TEMPORARY"]?.replace(/[^/]*$/, "")),
                 [`${IMAGES}/.pulumi-mke-partial/`, `${IMAGES}/.pulumi-mke-partial/`],
+            );
+        });
+
+        it(`copies the old bundle again before it rolls back an upgrade with a bundle of ${title}`, async () => {
+            const target = await start();
+            const { sim } = world;
+            await update("c1", target);
+            addDaemonSet(sim.cluster, "kube-proxy");
+            sim.find("w1").missingImages.add("kube-proxy");
+            await assert.rejects(
+                update("w1", { ...target, ...bundle(name, "new"), timeouts: { ready: 2 } }),
+                (error: Error & { properties: Bag }) => {
+                    nodes.w1.outs = error.properties;
+                    return error.message.includes("ErrImageNeverPull");
+                },
+            );
+            assert.deepEqual(imagesOn("w1"), ["new"]);
+
+            sim.find("w1").missingImages.clear();
+            const hadOldBundle: boolean[] = [];
+            sim.onEvent((event) => {
+                if (isRestart(event)) hadOldBundle.push(imagesOn("w1").includes("old"));
+            });
+            newRun();
+            await update("w1", { ...target, k0s: { version: K0S_VERSION }, ...bundle("a.tar", "old") });
+            assert.deepEqual(
+                [nodes.w1.outs["k0sVersion"], hadOldBundle, imagesOn("w1")],
+                [K0S_VERSION, [true], ["old"]],
             );
         });
     }
