@@ -6,12 +6,12 @@ import type { Command } from "./command";
 import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 
-/** A passphrase on a command line could be read by everybody on the machine. */
+/** The passphrase comes from the environment, because every local user can read a command line. */
 export const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
-/** As long as an operation gives its own backups. */
+/** Seconds. The same as the default of `timeouts.backup`. */
 const TIMEOUT = 600;
 
-export const backup: Command = (program, terminal, does) =>
+export const backup: Command = (program, terminal, recordExit) =>
     program.command(
         "backup [file]",
         `Back up the cluster, encrypted with the passphrase in ${PASSPHRASE}`,
@@ -28,20 +28,20 @@ export const backup: Command = (program, terminal, does) =>
         ({ file, to: directory, unencrypted, ...flags }) => {
             const backUp = async (): Promise<typeof EXIT.fine> => {
                 const passphrase = process.env[PASSPHRASE] || undefined;
-                if ((passphrase === undefined) !== unencrypted) throw whichOfBoth();
+                if ((passphrase === undefined) !== unencrypted) throw encryptionChoiceError();
                 const inputs = clusterInputs({
                     ...clusterOf(await subjectsIn(file, terminal, flags)),
                     timeout: TIMEOUT,
                 });
-                const how = { skip: false, directory, unencrypted, ...defined({ passphrase }) };
-                terminal.stdout.write(`${await backUpCluster(inputs, how, { name: "backup" })}\n`);
+                const settings = { skip: false, directory, unencrypted, ...defined({ passphrase }) };
+                terminal.stdout.write(`${await backUpCluster(inputs, settings, { name: "backup" })}\n`);
                 return EXIT.fine;
             };
-            return does(backUp());
+            return recordExit(backUp());
         },
     );
 
-function whichOfBoth(): InputError {
+function encryptionChoiceError(): InputError {
     return new InputError({
         stage: "backup",
         what: `requires either a passphrase in ${PASSPHRASE} or --unencrypted, but not both`,

@@ -5,7 +5,10 @@ import { type Code, code, comment, isCode, property } from "./code";
 
 type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
 
-/** What the reader does to the value of a field, repeated in the program for a value that comes from the environment. */
+/**
+ * The hosts file reader normalises these fields. The generated program must do the same to a value that it reads from
+ * an environment variable.
+ */
 const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) => Code])[] = [
     [/(^|\.)connection\.(proxy\.)?port$/, (value) => code`Number(${value})`],
     [/^k0s\.version$/, (value) => code`${value}.replace(/^(?=\d)/, "v")`],

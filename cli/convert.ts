@@ -5,7 +5,7 @@ import { programFor } from "./convert-program";
 import { OVERRIDE_OPTIONS, overridesOf } from "./subjects";
 import { EXIT } from "./terminal";
 
-export const convert: Command = (program, { stdout }, does) =>
+export const convert: Command = (program, { stdout }, recordExit) =>
     program.command(
         "convert <file>",
         "Print a Pulumi program that adopts the nodes in a hosts file",
@@ -31,7 +31,7 @@ export const convert: Command = (program, { stdout }, does) =>
                 stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides, names));
                 return EXIT.fine;
             };
-            return does(print());
+            return recordExit(print());
         },
     );
 

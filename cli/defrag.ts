@@ -7,7 +7,7 @@ import { FILE, FILE_OPTIONS, pinnedClusterOf, subjectsIn } from "./subjects";
 import { EXIT, type ExitCode } from "./terminal";
 import { columns } from "./text";
 
-export const defrag: Command = (program, terminal, does) =>
+export const defrag: Command = (program, terminal, recordExit) =>
     program.command(
         "defrag [file]",
         "Defragment etcd's members one at a time, and clear a NOSPACE alarm",
@@ -34,7 +34,7 @@ export const defrag: Command = (program, terminal, does) =>
                     return EXIT.refused;
                 }
             };
-            return does(defragment());
+            return recordExit(defragment());
         },
     );
 

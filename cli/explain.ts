@@ -9,7 +9,7 @@ import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";
 import { columns } from "./text";
 import { TOPIC_TITLES } from "./topic-titles";
 
-export const explain: Command = (program, terminal, does) =>
+export const explain: Command = (program, terminal, recordExit) =>
     program.command(
         "explain [topic] [file]",
         "Print a runbook section, filled in for your cluster if a file is given, or list the topics",
@@ -30,35 +30,38 @@ export const explain: Command = (program, terminal, does) =>
                 })
                 .check(({ file, node }) => node === undefined || file !== undefined || "--node requires a file"),
         ({ topic, file, node, timeout, ...flags }) => {
-            const say = async (): Promise<ExitCode> => {
+            const print = async (): Promise<ExitCode> => {
                 if (topic === undefined)
                     terminal.stdout.write(`${columns(TOPICS.map((one) => [one, TOPIC_TITLES[one]])).join("\n")}\n`);
                 else if (file === undefined) terminal.stdout.write(standaloneSection(topic));
-                else return explainHere(terminal, { topic, file, node, timeout, ...flags });
+                else return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
                 return EXIT.fine;
             };
-            return does(say());
+            return recordExit(print());
         },
     );
 
-interface Asked extends FileFlags {
+interface ExplainRequest extends FileFlags {
     readonly topic: Topic;
     readonly file: string;
     readonly node: string | undefined;
     readonly timeout: number;
 }
 
-async function explainHere(terminal: Terminal, { topic, file, node, timeout, ...flags }: Asked): Promise<ExitCode> {
+async function explainForCluster(
+    terminal: Terminal,
+    { topic, file, node, timeout, ...flags }: ExplainRequest,
+): Promise<ExitCode> {
     const progress = progressOn(terminal);
     const found = await inspect(await subjectsIn(file, terminal, flags), { timeout, told: progress.told }).finally(
         progress.end,
     );
-    const meant = meantBy(topic, found, node);
-    if (node !== undefined && meant.nodes.length === 0) {
+    const affected = meantBy(topic, found, node);
+    if (node !== undefined && affected.nodes.length === 0) {
         throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
     }
     const errors = found.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));
-    terminal.stdout.write(filledIn(standaloneSection(topic), meant));
+    terminal.stdout.write(filledIn(standaloneSection(topic), affected));
     return errors.length === 0 ? EXIT.fine : EXIT.failed;
 }

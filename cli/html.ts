@@ -24,10 +24,10 @@ export function inspectionAsHtml(inspection: Inspection): string {
 <body>
 <main>
 <h1>Cluster inspection</h1>
-${clusters.map((cluster) => ("error" in cluster ? markup`<pre class="wrong">${cluster.error}</pre>` : clusterIn(cluster)))}
+${clusters.map((cluster) => ("error" in cluster ? markup`<pre class="wrong">${cluster.error}</pre>` : renderCluster(cluster)))}
 <h2>Hosts</h2>
-<nav>${hosts.map(({ name, state }, i) => markup`<a href="#host-${i}">${name} ${stateIn(state)}</a> `)}</nav>
-${hosts.map(hostIn)}
+<nav>${hosts.map(({ name, state }, i) => markup`<a href="#host-${i}">${name} ${renderState(state)}</a> `)}</nav>
+${hosts.map(renderHost)}
 </main>
 </body>
 </html>
@@ -37,7 +37,7 @@ ${hosts.map(hostIn)}
 /** Hosts that need attention come first, which matters most on a small screen. */
 const URGENCY: Readonly<Record<HostState, number>> = { refused: 0, unknown: 0, drift: 1, "as-described": 2 };
 
-function clusterIn(cluster: ClusterReport): Markup {
+function renderCluster(cluster: ClusterReport): Markup {
     const { id, seenThrough, versions, ghosts, problems, nodes, canLoseController } = cluster;
     return markup`<section class="cluster">
 <figure>${membershipOf(cluster)}<figcaption>etcd members: healthy voters and quorum</figcaption></figure>
@@ -59,29 +59,29 @@ ${list(
 </section>`;
 }
 
-function hostIn(host: HostReport, index: number): Markup {
+function renderHost(host: HostReport, index: number): Markup {
     const { name, host: address, role, state, error, owner, k0sVersion, drift = [], warnings = [] } = host;
     const facts = [address, role, k0sVersion, owner && ownerInWords(owner)].filter((fact) => fact !== undefined);
     return markup`<article id="host-${index}">
-<h3>${name} ${stateIn(state)}</h3>
+<h3>${name} ${renderState(state)}</h3>
 <p>${facts.join(" · ")}<br>${conditionOf(host)}</p>
 ${error === undefined ? [] : [markup`<pre class="wrong">${error}</pre>`]}
 ${list("Drift", drift)}${list("Warnings", warnings)}
-<div class="plans">${operationsOf(host).map(([operation, foresight]) => planIn(operation, foresight))}</div>
+<div class="plans">${operationsOf(host).map(([operation, plan]) => renderPlan(operation, plan))}</div>
 </article>`;
 }
 
-function stateIn(state: HostState): Markup {
+function renderState(state: HostState): Markup {
     return markup`<span class="state ${state}">${STATE_WORDS[state]}</span>`;
 }
 
-function planIn(operation: string, foresight: Foresight): Markup {
-    if ("refused" in foresight) {
-        const { refused, evidence, advice = "", topic } = foresight;
+function renderPlan(operation: string, plan: Foresight): Markup {
+    if ("refused" in plan) {
+        const { refused, evidence, advice = "", topic } = plan;
         const see = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;
         return markup`<section><h4>${operation}: refused</h4><p>${prose(refused)}</p>${list("", evidence)}<p>${prose(`${advice} ${see}`)}</p></section>`;
     }
-    const { does, steps, notes } = foresight;
+    const { does, steps, notes } = plan;
     const numbered = steps.map((step) => markup`<li>${step}</li>`);
     return markup`<section><h4>${operation}: ${does}</h4>${list("", notes)}<ol>${numbered}</ol></section>`;
 }

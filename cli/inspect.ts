@@ -12,7 +12,7 @@ const CODES: Readonly<Record<Result, ExitCode>> = {
     drift: EXIT.drift,
 };
 
-export const inspect: Command = (program, terminal, does) =>
+export const inspect: Command = (program, terminal, recordExit) =>
     program.command(
         "inspect [file]",
         "Report the state of each host and what create, update and delete would do",
@@ -43,7 +43,7 @@ export const inspect: Command = (program, terminal, does) =>
                 )
                 .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
         ({ file, steps, json, html, timeout, bootstrap, ...flags }) => {
-            const look = async (): Promise<ExitCode> => {
+            const report = async (): Promise<ExitCode> => {
                 const subjects = await subjectsIn(file, terminal, flags);
                 const progress = progressOn(terminal);
                 const found = await inspectAll(subjects, { timeout, bootstrap, told: progress.told }).finally(
@@ -54,6 +54,6 @@ export const inspect: Command = (program, terminal, does) =>
                 else terminal.stdout.write(html ? inspectionAsHtml(found) : inspectionAsText(found, { steps }));
                 return CODES[result];
             };
-            return does(look());
+            return recordExit(report());
         },
     );

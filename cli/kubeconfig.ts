@@ -6,7 +6,7 @@ import type { Command } from "./command";
 import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
 import { EXIT } from "./terminal";
 
-export const kubeconfig: Command = (program, terminal, does) =>
+export const kubeconfig: Command = (program, terminal, recordExit) =>
     program.command(
         "kubeconfig [file]",
         "Print a kubeconfig, or write it to a file",
@@ -42,16 +42,16 @@ export const kubeconfig: Command = (program, terminal, does) =>
                     ...defined({ server, tlsServerName, user, expiresAfter }),
                 };
                 const text = await kubeconfigOf(kubeconfigInputs(given), { name: "kubeconfig", onlyLook: true });
-                if (text === undefined) throw notMade(user ?? "");
+                if (text === undefined) throw missingCertificateError(user ?? "");
                 if (to === undefined) terminal.stdout.write(text);
                 else writeSecret(to, text);
                 return EXIT.fine;
             };
-            return does(write());
+            return recordExit(write());
         },
     );
 
-function notMade(user: string): InputError {
+function missingCertificateError(user: string): InputError {
     return new InputError({
         stage: "kubeconfig",
         what: `the cluster has no certificate for ${user} with these groups`,

@@ -5,7 +5,7 @@ export class Markup {
 
 type Part = string | number | Markup | readonly Markup[];
 
-/** HTML with values in it: texts are escaped, markup is taken as it is. */
+/** A template tag for HTML. Interpolated strings are escaped; `Markup` values are inserted unchanged. */
 export function markup(texts: TemplateStringsArray, ...values: readonly Part[]): Markup {
     return new Markup(texts.map((text, i) => text + (i < values.length ? asHtml(values[i] ?? "") : "")).join(""));
 }

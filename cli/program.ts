@@ -22,25 +22,25 @@ const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, bac
 /** Runs the command line. It never throws, and never ends the process. */
 export async function run(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
     let code: ExitCode = EXIT.fine;
-    let said = "";
-    const does = async (action: Promise<ExitCode>): Promise<void> => void (code = await action);
+    let parserOutput = "";
+    const recordExit = async (action: Promise<ExitCode>): Promise<void> => void (code = await action);
     logInto(terminal.stderr);
     try {
-        const program = COMMANDS.reduce((so, command) => command(so, terminal, does), frame());
-        // yargs takes a lone dash for an option without a name.
+        const program = COMMANDS.reduce((parser, command) => command(parser, terminal, recordExit), baseParser());
+        // yargs would parse a lone dash as an option without a name.
         const named = args.map((arg) => (arg === "-" ? STANDARD_INPUT : arg));
-        await program.parseAsync(named, {}, (_error, _args, output) => void (said = output));
+        await program.parseAsync(named, {}, (_error, _args, output) => void (parserOutput = output));
     } catch (error) {
-        terminal.stderr.write(`${wordsFor(error)}\n`);
+        terminal.stderr.write(`${errorText(error)}\n`);
         return isUsage(error) ? EXIT.usage : EXIT.failed;
     } finally {
         logInto(undefined);
     }
-    if (said !== "") terminal.stdout.write(`${said}\n`);
+    if (parserOutput !== "") terminal.stdout.write(`${parserOutput}\n`);
     return code;
 }
 
-function frame(): Argv {
+function baseParser(): Argv {
     return (
         yargs()
             .scriptName("pulumi-mke")
@@ -70,7 +70,7 @@ function isUsage(error: unknown): boolean {
     return [UsageError, InputError, LocalFileError].some((kind) => error instanceof kind);
 }
 
-function wordsFor(error: unknown): string {
+function errorText(error: unknown): string {
     return error instanceof UsageError
         ? `pulumi-mke: ${error.message} (see npx --no-install pulumi-mke --help)`
         : messageOf(error);

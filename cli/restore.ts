@@ -22,7 +22,7 @@ const OPTIONS = {
     "allow-mke": { type: "boolean", describe: "Restore a backup of an MKE cluster, which is untested on real MKE" },
 } as const;
 
-export const restore: Command = (program, terminal, does) =>
+export const restore: Command = (program, terminal, recordExit) =>
     program.command(
         "restore [file]",
         "Restore a backup on one controller, after etcd has lost its quorum for good",
@@ -55,7 +55,7 @@ export const restore: Command = (program, terminal, does) =>
                     ]);
                 return EXIT.fine;
             };
-            return does(run());
+            return recordExit(run());
         },
     );
 

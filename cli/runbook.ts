@@ -92,12 +92,12 @@ export function filledIn(section: string, { nodes, workers, controllers, helpers
             LEASE: onlyOne(locks),
         }),
     };
-    const text = inPlaceOfExamples(section, { ...EXAMPLES, ...plainOnes(known) });
+    const text = inPlaceOfExamples(section, { ...EXAMPLES, ...shellSafeValues(known) });
     const open = [
         {
             word: /\b(NODE|ADDRESS|HOST|MEMBER_ID\w*)\b/,
             title: "NODE (select with --node)",
-            choices: nodes.map(inWords),
+            choices: nodes.map(describeNode),
         },
         { word: /\bOTHER_CONTROLLER\b/, title: "OTHER_CONTROLLER", choices: further },
         { word: /\bWORKER\b/, title: "WORKER", choices: workers },
@@ -106,12 +106,12 @@ export function filledIn(section: string, { nodes, workers, controllers, helpers
     const lists = open.map(
         ({ title, choices }) => `${title}: ${choices.length === 0 ? "none found" : "one of"}\n${listed(choices)}\n`,
     );
-    const where = helper === undefined ? "" : ` (${singleLine(inWords(helper))})`;
+    const where = helper === undefined ? "" : ` (${singleLine(describeNode(helper))})`;
     return [...lists, text.replace(/^# helper\b/gm, () => `# helper${where}`)].join("");
 }
 
 /** Drops values that are unsafe to paste into a shell. An etcd member can name itself `x; reboot` or `x --all`. */
-function plainOnes(values: Partial<Record<Example, string>>): Partial<Record<Example, string>> {
+function shellSafeValues(values: Partial<Record<Example, string>>): Partial<Record<Example, string>> {
     const isPlain = ([example, value]: [string, string]): boolean =>
         (example.includes(" ") ? value.split(" ") : [value]).every((word) => /^[A-Za-z0-9:][\w.:-]*$/.test(word));
     return Object.fromEntries(Object.entries(values).filter(isPlain));
@@ -125,7 +125,7 @@ function listed(choices: readonly string[]): string {
     return choices.map((choice) => `- ${singleLine(choice)}\n`).join("");
 }
 
-function inWords({ name = "unnamed", address, memberId }: MeantNode): string {
+function describeNode({ name = "unnamed", address, memberId }: MeantNode): string {
     const member = memberId === undefined ? "" : `, member ${memberId}`;
     return firstLine(`${name}${address === undefined ? "" : ` at ${address}`}${member}`);
 }

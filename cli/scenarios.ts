@@ -1,4 +1,7 @@
-/** mkectl's own titles are too long for a table, and call a stopped service "installation corrupted". */
+/**
+ * Short descriptions of the host states ("scenarios") that mkectl, MKE's installer, identifies by number. mkectl's own
+ * titles are too long for a table, and call a stopped service "installation corrupted".
+ */
 const SUMMARIES: Readonly<Record<number, string>> = {
     0: "blank host with a k0s binary",
     1: "blank host",

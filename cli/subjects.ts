@@ -6,7 +6,7 @@ import { type Subject, subjectInStack, subjectOf } from "../provider/inspect/ins
 import { nodesInStack } from "../provider/inspect/stack";
 import { type Terminal, textFrom } from "./terminal";
 
-/** What `-` stands for. */
+/** Replaces the file argument `-`. */
 export const STANDARD_INPUT = "/dev/stdin";
 
 export const FILE = {
@@ -77,7 +77,10 @@ export function clusterOf([first]: readonly Subject[]): { readonly cluster: Subj
     return { cluster: first?.inputs.cluster };
 }
 
-/** The same for a command that changes the cluster: a stack must have only one, and its state pins it. */
+/**
+ * The `cluster` input for a command that changes the cluster. For a stack export, all nodes must belong to one cluster,
+ * and `cluster.id` is set to its stored ID so that no other cluster can be changed.
+ */
 export function pinnedClusterOf(subjects: readonly Subject[]): object {
     const [id, ...others] = new Set(subjects.flatMap(({ state }) => state?.clusterId ?? []));
     if (others.length > 0) {

@@ -30,8 +30,8 @@ export function inspectionAsText(inspection: Inspection, { steps = false } = {})
     return [
         ...clusters.flatMap(headline),
         ...columns([["NAME", "HOST", "ROLE", "STATE", "CONDITION", "OWNER"], ...rows]),
-        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap((host) => hostInWords(host, steps)),
-        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...clusterInWords(one, steps ? [] : hosts)])),
+        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap((host) => formatHost(host, steps)),
+        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...formatCluster(one, steps ? [] : hosts)])),
         ...(hasPlans && !steps ? ["", "Add --steps for the details of every create, update and delete."] : []),
         "",
     ].join("\n");
@@ -67,14 +67,14 @@ export function ownerInWords({ stack, resource }: Owner): string {
     return `${resource} in ${stack}`;
 }
 
-function hostInWords(host: HostReport, withSteps: boolean): string[] {
+function formatHost(host: HostReport, withSteps: boolean): string[] {
     if (host.error !== undefined) return ["", host.name, ...indented(host.error.split("\n"))];
     const { drift = [], warnings = [] } = host;
     const plans = operationsOf(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
     const findings = [
         ...drift.map((sentence) => `drift: ${sentence}`),
         ...warnings.map((warning) => `warning: ${warning}`),
-        ...plans.flatMap(([name, plan]) => foresightInWords(name, plan, withSteps)),
+        ...plans.flatMap(([name, plan]) => formatPlan(name, plan, withSteps)),
     ];
     if (findings.length === 0) return [];
     const facts = withSteps || host.state !== "as-described" ? [factsOf(host)] : [];
@@ -115,7 +115,7 @@ export function operationsOf({
     return all.flatMap(([name, foresight]) => (foresight === undefined ? [] : [[name, plain(foresight)]]));
 }
 
-function foresightInWords(name: string, foresight: Foresight, withSteps: boolean): string[] {
+function formatPlan(name: string, foresight: Foresight, withSteps: boolean): string[] {
     if ("refused" in foresight) {
         const { refused, evidence, advice, topic } = foresight;
         if (name === "delete" && !withSteps)
@@ -129,7 +129,7 @@ function foresightInWords(name: string, foresight: Foresight, withSteps: boolean
 }
 
 /** Omits the Ready, schedulable Nodes of `listed` hosts that are in sync. */
-function clusterInWords(cluster: ClusterReport, listed: readonly HostReport[]): string[] {
+function formatCluster(cluster: ClusterReport, listed: readonly HostReport[]): string[] {
     const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
     const inSync = new Set(listed.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName));
     const shown = nodes.filter(({ name, ready, schedulable }) => !(ready && schedulable && inSync.has(name)));

@@ -1,6 +1,6 @@
 /**
- * Inputs, as a program sees them. `docs/inputs.md` has the same as a table. What is written here about
- * errors is found by `check`, in a preview already, unless it says otherwise; nothing has been contacted then.
+ * The public input types, also listed in `docs/inputs.md`. Unless stated otherwise, the provider's `check` enforces
+ * the constraints below during the preview, before any host is contacted.
  */
 import type { Input } from "@pulumi/pulumi";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";

@@ -1,6 +1,6 @@
 /**
- * The engine shows a node to the provider only after its dependencies are done. So that a control plane can check and supply all hosts
- * up front, its first node carries the inputs of the nodes that wait for it.
+ * Pulumi passes a node to the provider only after the node's dependencies are done. To check all hosts and copy k0s to
+ * them up front, a control plane's first node is also given ("carries") the inputs of the nodes that depend on it.
  */
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
@@ -14,14 +14,17 @@ import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
 import type { FileArgs } from "./settings-args";
 
-/** What checking a host and copying k0s to it needs. */
+/** The inputs that are needed to check a host and copy k0s to it. */
 const CARRIED = [
     ...(["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "registry", "upgrade"] as const),
     ...(["installFlags", "k0sConfig", "environment", "hooks", "adopt", "preflight", "timeouts"] as const),
     ...(["nodeName", "privateAddress"] as const),
 ];
 
-/** Inputs that themselves wait for the control plane never resolve in time, and the SDK cannot tell which those are. */
+/**
+ * How long to wait for further inputs to resolve. An input that depends on the control plane would deadlock, and the
+ * SDK cannot identify such inputs.
+ */
 const IDLE_MS = 10_000;
 
 type DependentArgs = Omit<NodeArgs, "cluster">;
@@ -30,13 +33,19 @@ interface Entry extends Omit<DeclaredDependent, "inputs"> {
     readonly args: DependentArgs;
 }
 
-/** By anything that makes a worker wait for the control plane: the component, its `cluster` output, or a pool that waits for it. */
+/**
+ * Keyed by each object through which a worker can depend on a control plane: the component, its `cluster` output, or a
+ * dependent pool.
+ */
 const registries = new WeakMap<object, Dependents>();
 
 export class Dependents {
     private readonly entries: Entry[] = [];
 
-    /** A bootstrap or an upgrade needs all workers. Otherwise only those are carried that may replace a dead node, which must not block a join. */
+    /**
+     * `needsAllWorkers` is set for a bootstrap or an upgrade. Otherwise only workers with `onUnreachable` are included:
+     * they may be replacing a dead node, which must not block a controller's join.
+     */
     constructor(private readonly needsAllWorkers: boolean) {}
 
     /** The list that a worker or a pool belongs in, if any. */
@@ -50,7 +59,7 @@ export class Dependents {
 
     add(kind: NodeKind, name: string, args: DependentArgs, opts: pulumi.ResourceOptions = {}): void {
         if (kind === "worker" && !this.needsAllWorkers && args.onUnreachable === undefined) return;
-        // The engine would not use these inputs.
+        // With `ignoreChanges`, Pulumi uses the stored values, so the program's values could be wrong.
         if (opts.ignoreChanges?.some((path) => /^(\*|k0s|upgrade|host)(\W|$)/.test(path)) === true) return;
         this.entries.push({ kind, owner: ownerIn(name, opts.parent), args });
     }
@@ -82,7 +91,9 @@ function carriedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]
     return new Promise((resolve) => sdk.output(defined({ ...carried, files })).apply(resolve));
 }
 
-/** The files that may be image bundles, as far as the program gives plain values: an output may wait for the control plane. */
+/**
+ * The entries of `files` that may be image bundles. Outputs are skipped, because they may depend on the control plane.
+ */
 function knownBundles(files: unknown): Record<string, FileArgs> | undefined {
     const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);
     const bundles = Object.entries(isPlain(files) ? files : {}).flatMap(([path, file]) => {

@@ -13,7 +13,10 @@ interface Grpc {
     readonly Metadata: new () => Parameters<Services.EngineClient["log"]>[1];
 }
 
-/** Delivers diagnostics in order. After the first failure, all of them fall back. */
+/**
+ * Sends diagnostics to the engine in order. After the first failure, each is written by its `fallBack` callback
+ * instead.
+ */
 export class EngineLog {
     private pending = Promise.resolve();
     private client: Send | undefined;

@@ -10,12 +10,12 @@ import { sdk } from "./program-sdk";
 type Files = Readonly<Record<string, pulumi.Input<FileArgs>>>;
 
 /**
- * Each with its content as a secret, or with the hash of its source, by which a preview tells what will change: the provider reads a
- * source only to copy it.
+ * Prepares the `files` input: marks each `content` as secret, and adds the SHA-256 of each `source`. A preview detects
+ * changes by that hash, because the provider reads a source only to upload it.
  */
 export function filesWithSums(files: pulumi.Input<Files>): pulumi.Input<Files> {
     return lift(files, (named) => {
-        // Left for `check`, as all that is no record.
+        // An array is invalid. Pass it on, so that the provider's `check` reports it.
         if (Array.isArray(named)) return named;
         return Object.fromEntries(
             Object.entries(named).map(([path, file]) => [path, lift(file, (one) => fileOf(path, one))]),
@@ -29,14 +29,14 @@ function fileOf(path: string, file: FileArgs): FileArgs {
         ...file,
         ...(content !== undefined && { content: sdk.secret(content) }),
         ...(source !== undefined && {
-            // The provider may run in another folder than the program.
+            // Make the path absolute, because the provider may have a different working directory.
             source: whenKnown(source, (known) => (typeof known === "string" ? resolve(known) : known)) as typeof source,
             sha256: sha256 ?? (whenKnown(source, (known) => sumOf(path, known)) as pulumi.Input<string>),
         }),
     };
 }
 
-/** What is no text is left for `check`. */
+/** Returns undefined if `source` is not a string, which the provider's `check` reports. */
 function sumOf(path: string, source: unknown): Promise<string> | undefined {
     if (typeof source !== "string") return undefined;
     const unreadable = (error: unknown): never => {

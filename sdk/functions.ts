@@ -83,7 +83,7 @@ export function getClusterOutput(
 export function getClusterOutput(args: GetClusterArgs & { readonly optional?: false }): pulumi.Output<ClusterReport>;
 export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterReport | undefined> {
     const found = queried("getCluster", args, clusterOf);
-    // The logins are secret, and nothing of them is in the answer.
+    // The SSH credentials in the arguments make the result secret, although it contains none of them.
     return sdk.unsecret(found);
 }
 
@@ -104,19 +104,22 @@ export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<stri
  */
 export const getKubeconfig: typeof getKubeconfigOutput = getKubeconfigOutput;
 
-/** Like `getKubeconfigOutput`, but the owner's server stays the same when the order of the controllers changes. Not public. */
+/**
+ * Like `getKubeconfigOutput`, but keeps the server that was chosen for the resource `owner` even if the order of the
+ * controllers changes. Not public.
+ */
 export function pinnedKubeconfig(args: GetKubeconfigArgs, owner: string): pulumi.Output<string> {
     return sdk.secret<string>(queried("getKubeconfig", args, (known) => kubeconfigOf(known, owner)));
 }
 
-/** Loaded with the first call: a program that makes none does not wait for it. */
+/** Loaded lazily, so that programs that call none of these functions start faster. */
 const load = () => require("../provider/inspect") as typeof import("../provider/inspect");
 
 async function clusterOf(args: object): Promise<ClusterReport | undefined> {
     const name = "getCluster";
     if (isMocked()) return (await mocked(name, args)) as ClusterReport | undefined;
     const { clusterInputs, lookAtCluster } = load();
-    return shownPlainly(async () => lookAtCluster(clusterInputs(args as Bag), askerNamed(name)));
+    return withPlainErrors(async () => lookAtCluster(clusterInputs(args as Bag), queryOptions(name)));
 }
 
 async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {
@@ -124,13 +127,13 @@ async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {
     if (isMocked()) return ((await mocked(name, args)) as { readonly kubeconfig: string }).kubeconfig;
     const inspect = load();
     const warn = (line: string): void => void sdk.log.warn(line);
-    const asker = { ...askerNamed(name), warn, onlyLook: sdk.runtime.isDryRun() };
+    const options = { ...queryOptions(name), warn, onlyLook: sdk.runtime.isDryRun() };
     const find = async (): Promise<string | undefined> => {
         const given = inspect.kubeconfigInputs(args as Bag);
-        const inputs = pinnedFor === undefined ? given : await inspect.withPinnedServer(given, pinnedFor, asker);
-        return inspect.kubeconfigOf(inputs, asker);
+        const inputs = pinnedFor === undefined ? given : await inspect.withPinnedServer(given, pinnedFor, options);
+        return inspect.kubeconfigOf(inputs, options);
     };
-    return (await shownPlainly(find)) ?? UNKNOWN;
+    return (await withPlainErrors(find)) ?? UNKNOWN;
 }
 
 /** Runs the query once its arguments are known. In a preview a failure gives an unknown result, unless an argument is invalid. */
@@ -149,15 +152,15 @@ function queried<T>(name: string, args: LookArgs, query: (known: object) => Prom
     });
 }
 
-/** An output with this in it is one that is not known yet, whatever its type. */
+/** Returning this value from `apply` makes the output unknown, whatever its type. */
 const UNKNOWN = sdk.unknown as never;
 
-/** A preview waits for nobody: most of it can be shown without the answer. */
-function askerNamed(name: string): { name: string; tell: (line: string) => void; patient: boolean } {
+/** A preview does not retry unreachable controllers (`patient`), because most of it can be shown without the result. */
+function queryOptions(name: string): { name: string; tell: (line: string) => void; patient: boolean } {
     return { name, tell: (line) => void sdk.log.info(line), patient: !sdk.runtime.isDryRun() };
 }
 
-async function shownPlainly<T>(action: () => Promise<T>): Promise<T> {
+async function withPlainErrors<T>(action: () => Promise<T>): Promise<T> {
     try {
         return await action();
     } catch (error) {
@@ -165,7 +168,7 @@ async function shownPlainly<T>(action: () => Promise<T>): Promise<T> {
     }
 }
 
-/** Tests of programs have no cluster: `call` of their mocks answers, as for the functions of every provider. */
+/** Under Pulumi's mocks there is no cluster, so the mocks' `call` supplies the result, as for any provider function. */
 function isMocked(): boolean {
     return "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {});
 }

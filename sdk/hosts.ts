@@ -3,13 +3,14 @@ import { normalAddress } from "../provider/model/addresses";
 import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";
 
-/** Hosts and the resource that has each, for every run of a program; the Automation API runs many in one process. */
+/** Maps each host to its resource's name. Kept per program run, because the Automation API runs many in one process. */
 const runs = new WeakMap<object, Map<string, string>>();
 const withoutEngine = {};
 
 /**
- * Notes that a resource has this host, and answers the host. Two resources with one host would install and remove each
- * other; the engine would run both. Throws for a known host, fails the registration for one known later.
+ * Reserves the host for this resource and returns it. Pulumi would accept two resources with the same host, and each
+ * would undo the other's work. A duplicate throws at once if it is a string, and fails the resource's registration if
+ * it is an output.
  */
 export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Input<string> {
     const claimed = hostsOfThisRun();
@@ -20,7 +21,7 @@ export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Inpu
 }
 
 function claim(claimed: Map<string, string>, host: string, name: string): string {
-    // Programs in JavaScript may give anything; `check` says what is wrong with it.
+    // A JavaScript program can pass any type. The provider's `check` reports that error.
     if (typeof host !== "string") return host;
     const key = normalAddress(host);
     const other = claimed.get(key);

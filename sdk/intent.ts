@@ -1,3 +1,8 @@
+/**
+ * Builds the extra properties through which a node tells the provider about the rest of the program. `intent` has the
+ * component's host list and current removal settings, which Pulumi does not pass to a `delete`. `lifecycle` has
+ * resource options such as `protect`.
+ */
 import type * as pulumi from "@pulumi/pulumi";
 import { defined } from "../provider/basics/defined";
 import type { NodeKind } from "../provider/model/inputs";
@@ -30,7 +35,10 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly settings: Settings;
     readonly links: Links | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
-    /** Every child already depends on every address. Otherwise outputs are left out, so that no dependency is added. */
+    /**
+     * Every node already depends on all hosts' addresses. If unset, addresses that are outputs are omitted from the
+     * host list, so that it adds no dependencies.
+     */
     readonly sharesAddresses?: boolean;
     readonly isWholeCluster?: boolean;
     readonly joinsFirst?: boolean;
@@ -53,7 +61,7 @@ interface Declared {
 
 const components = new WeakMap<pulumi.Resource, Declared>();
 
-/** By component and by the name of the node. */
+/** The inputs that `machine` callbacks have returned, by component and node name. */
 const machines = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
 
 /** Call before creating the node. Only the provider knows whether the node is new, so it decides whether these inputs apply. */
@@ -98,7 +106,10 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
     });
 }
 
-/** Children that are created after this call carry the ticket of the component's bootstrap resource, and so depend on it. */
+/**
+ * Passes the Bootstrap resource's ID (the "ticket" that permits creating a cluster) to the nodes declared after this
+ * call, which makes them depend on that resource.
+ */
 export function declareTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
     const declared = components.get(component);
     if (declared !== undefined)

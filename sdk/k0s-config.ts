@@ -1,6 +1,6 @@
 /**
- * k0s's own configuration, the fields that people use (k0s 1.36, `ClusterConfig` of `k0s.k0sproject.io/v1beta1`); k0s takes
- * more, and so does the input, which is handed on as it is. Every field may be left out; its default is k0s's.
+ * Types for the common fields of k0s's `ClusterConfig` (`k0s.k0sproject.io/v1beta1`, k0s 1.36). The `k0sConfig` input
+ * also passes other fields on unchanged. Omitted fields have k0s's defaults.
  */
 import type { Input } from "@pulumi/pulumi";
 

@@ -1,14 +1,17 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { sdk } from "./program-sdk";
 
-/** Changes an object that may be an output, and leaves it one only where it was. */
+/**
+ * Transforms an object input. The result is an Output only if the input was an Output or a Promise; see `changeObject`
+ * for non-objects.
+ */
 export function lift<T extends object>(value: pulumi.Input<T>, change: (value: T) => T): pulumi.Input<T> {
     return whenKnown(value, (known) => changeObject(known, change)) as pulumi.Input<T>;
 }
 
 /**
- * Applies to plain values at once and to outputs when they are known: an output made of a plain object would make the
- * whole property unknown as soon as one field is.
+ * Calls `change` at once for a plain value, and through `apply` otherwise. Wrapping a plain object in an Output would
+ * make all of it unknown in a preview if a single field is unknown.
  */
 export function whenKnown<T>(value: pulumi.Input<T>, change: (known: T) => unknown): unknown {
     if (sdk.Output.isInstance(value) || value instanceof Promise) {
@@ -17,7 +20,10 @@ export function whenKnown<T>(value: pulumi.Input<T>, change: (known: T) => unkno
     return change(value);
 }
 
-/** Wrong types are left for `check`, which can name the property; a key in place of `{ privateKey }` is still a key. */
+/**
+ * Calls `change` only for an object. Other types are passed on for the provider's `check` to report. A string is marked
+ * secret first, because it may be a private key given in place of `{ privateKey }`.
+ */
 export function changeObject<T>(value: T, change: (value: T) => T): T {
     if (typeof value === "object" && value !== null) return change(value);
     return typeof value === "string" ? (sdk.secret(value) as T) : value;

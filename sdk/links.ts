@@ -1,4 +1,8 @@
-/** What the program shows about a group's cluster without resolving any output; see `Links` in `provider/model/manifest.ts`. */
+/**
+ * Determines which cluster a node or component belongs to, without resolving any output. The result ("links") lists the
+ * controllers' addresses and the ID prefix of the control plane. The provider needs it for nodes that Pulumi skips,
+ * whose inputs it never sees.
+ */
 import { bagOf } from "../provider/model/bag";
 import type { Links } from "../provider/model/manifest";
 import { sdk } from "./program-sdk";
@@ -18,7 +22,7 @@ export function linksOf(cluster: unknown): Links | undefined {
     return hosts.every((host) => typeof host === "string") ? hosts : undefined;
 }
 
-/** `others`: its `cluster` input, if that names controllers besides its own hosts. */
+/** `others`: the control plane's `cluster` input, if that names controllers besides its own hosts. */
 export function linksOfControlPlane(prefix: string, hosts: readonly unknown[], others: unknown): Links | undefined {
     const named = others === undefined ? [] : linksOf(others);
     return named && [prefix, ...hosts.filter((host) => typeof host === "string"), ...named];

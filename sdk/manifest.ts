@@ -1,4 +1,7 @@
-/** Collects the nodes that a program declares; see `provider/model/manifest.ts`. */
+/**
+ * Builds the "manifest": the list of nodes that the program declares. A provider sees one resource at a time, so some
+ * nodes ("carriers") pass it this list as an extra input. See `provider/model/manifest.ts`.
+ */
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredGroup, Links } from "../provider/model/manifest";
 import { nodeKey } from "../provider/model/owner";
@@ -7,7 +10,10 @@ import { Delivery } from "./unseen";
 /** Every copy is stored in the state, so besides the controllers only this many workers carry one. */
 const WORKER_CARRIERS = 8;
 
-/** What the program declares without awaiting anything. A longer wait would make the content depend on timing. */
+/**
+ * The declarations of one synchronous stretch of the program. Collecting for longer would make the content depend on
+ * timing.
+ */
 interface Batch {
     readonly groups: DeclaredGroup[];
     readonly links: (Links | undefined)[];
@@ -43,7 +49,10 @@ export function declareGroup(group: DeclaredGroup, links: Links | undefined): vo
     batch().links.push(links);
 }
 
-/** Call when a declaration fails. The nodes before it still reach the engine, and must not report the rest as removed. */
+/**
+ * Call if a declaration throws. Earlier nodes still reach the engine, and a partial manifest would report the later
+ * nodes as removed.
+ */
 export function discardManifest(): void {
     batch().isIncomplete = true;
 }
@@ -54,7 +63,9 @@ export function manifestFor(kind: NodeKind): Batch["carried"] | undefined {
     return isCarrier(kind) ? batch().carried : undefined;
 }
 
-/** Call right after constructing a node. */
+/**
+ * Call right after constructing a node, so that the manifest is still sent if Pulumi skips all carriers (unseen.ts).
+ */
 export function watchDelivery(kind: NodeKind, node: Parameters<Delivery["watch"]>[0]): void {
     batch().delivery.watch(node, isCarrier(kind));
 }

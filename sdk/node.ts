@@ -91,7 +91,9 @@ interface Controllers {
     readonly controllers: readonly (string | GivenController | null)[];
 }
 
-/** Mocks of a test may answer no cluster, and a machine that `pulumi up --target` leaves out has no address. */
+/**
+ * `cluster` may be undefined under Pulumi's mocks. An entry has no address if `pulumi up --target` skipped its machine.
+ */
 function hostsIn(cluster: Controllers | undefined): string[] {
     return (cluster?.controllers ?? []).flatMap((one) => (typeof one === "string" ? one : (one?.host ?? [])));
 }

@@ -4,7 +4,10 @@ import { ProgramError } from "./program-error";
 
 type Options = pulumi.CustomResourceOptions | undefined;
 
-/** Pulumi would ask for the node without its provider's text, and fail with "code must be a string, not undefined". */
+/**
+ * On import, Pulumi would call `read` without the serialised provider, and fail with "code must be a string, not
+ * undefined".
+ */
 export function refuseImport(name: string, opts: Options): void {
     if (opts?.import === undefined) return;
     throw new ProgramError({
@@ -15,7 +18,7 @@ export function refuseImport(name: string, opts: Options): void {
     });
 }
 
-/** A removal that is skipped leaves an etcd member behind that nobody runs. */
+/** These options skip the provider's `delete`, which would leave an etcd member without a running controller. */
 export function refuseSkippedRemoval(name: string, opts: Options): void {
     const option = (["deletedWith", "retainOnDelete"] as const).find((key) => Boolean(opts?.[key]));
     if (option === undefined) return;

@@ -1,8 +1,11 @@
-/** Public types of the `connection` and `cluster` outputs. They accept the programs of every earlier release. */
+/**
+ * Public types of the `connection` and `cluster` outputs. Programs written for any earlier release must still compile.
+ */
 import type * as model from "../provider/model/inputs";
 
 /**
- * The type of a field that programs of one release read as always present, and programs of another may omit. Only `any` allows both.
+ * For fields that were required in one release and optional in another. Only `any` compiles both in programs that read
+ * the field without a check and in programs that omit it.
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
 type Unchecked = any;

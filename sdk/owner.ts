@@ -3,13 +3,16 @@ import { ownerOf } from "../provider/model/owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
 
-/** Tells a resource from all others, as its URN does: two components may each have a node of one name. */
+/**
+ * The ID that marks a node as owned by this resource. Like a URN, it includes the stack and the parents' types, because
+ * two components may each have a node with the same name.
+ */
 export function ownerIn(name: string, parent: Resource | undefined): string {
     const stack = [organization(), sdk.getProject(), sdk.getStack()].join("/");
     return ownerOf({ stack, parents: lineageOf(parent).types.join("$"), name });
 }
 
-/** Every engine names one; mocks that a test sets need not, and then it is the one that backends without organisations have. */
+/** Pulumi's mocks may not set an organisation. The fallback is the name that self-managed backends use. */
 function organization(): string {
     try {
         return sdk.getOrganization();

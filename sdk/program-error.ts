@@ -11,8 +11,8 @@ export class ProgramError extends InputError {
 }
 
 /**
- * Pulumi shows such an error by its message alone, as it does its own `RunError`, which `RunError.isInstance` knows by this mark;
- * other errors come with their stack and all that hangs on them.
+ * Makes Pulumi print only the error's message, without its stack and properties. `__pulumiRunError` is the flag by
+ * which Pulumi recognises its own `RunError`.
  */
 export function showPlainly<T extends Error>(error: T): T {
     Object.defineProperty(error, "__pulumiRunError", { value: true });

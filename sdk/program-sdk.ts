@@ -6,24 +6,24 @@ import { join, sep } from "node:path";
 const OWN_MODULES = join(realpathSync(join(__dirname, "..", "..")), "node_modules") + sep;
 
 /**
- * The SDK that runs the program. Pulumi looks for it from the program's directory, so it is this package's own peer in every
- * installation but one: a checkout that is linked into the project (`npm link`) brings a second copy in its `node_modules`,
- * and the SDK's connection to the engine takes no messages of another copy.
+ * The copy of `@pulumi/pulumi` that runs the user's program. Normally that is this package's peer dependency. With `npm
+ * link`, however, the checkout has a second copy in its own `node_modules`, whose messages the engine connection
+ * rejects. The SDK is then resolved from the program's directory, as Pulumi does.
  */
-export const sdk = (isShared() ? require("@pulumi/pulumi") : require(ofProgram())) as typeof pulumi;
+export const sdk = (usesPeerDependency() ? require("@pulumi/pulumi") : require(programSdkPath())) as typeof pulumi;
 
 /** Loads a module of the same copy of the SDK. */
 export function sdkModule(path: string): unknown {
-    return createRequire(require.resolve(isShared() ? "@pulumi/pulumi" : ofProgram()))(`./${path}`);
+    return createRequire(require.resolve(usesPeerDependency() ? "@pulumi/pulumi" : programSdkPath()))(`./${path}`);
 }
 
-function isShared(): boolean {
+function usesPeerDependency(): boolean {
     const own = resolved();
     return own !== undefined && !realpathSync(own).startsWith(OWN_MODULES);
 }
 
-/** Where the program has none, the own one is all there is. */
-function ofProgram(): string {
+/** Falls back to this package's copy if the program's directory has none. */
+function programSdkPath(): string {
     return resolved({ paths: [process.cwd()] }) ?? "@pulumi/pulumi";
 }
 

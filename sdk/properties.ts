@@ -63,7 +63,9 @@ const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
 
 const SECRET_FIELDS = ["privateKey", "privateKeyPassword", "password", "sudoPassword"] as const;
 
-/** What a class hands to Pulumi: the inputs with their secrets wrapped, the owner, and every output as undefined. */
+/**
+ * The properties to register a node with: its inputs with secrets marked, its owner ID, and every output as undefined.
+ */
 export function propertiesOf(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
     return { ...OUTPUTS, ...inputsWithSecrets(name, args, parent), host: claimHost(args.host, name) };
 }
@@ -72,30 +74,30 @@ export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.
     const connection = withSecrets(args.connection ?? {});
     return {
         ...args,
-        ...hidden(args),
+        ...unknownArgsAsSecrets(args),
         connection,
         cluster: clusterWithSecrets(args.cluster, connection),
         ...(args.environment !== undefined && { environment: lift(args.environment, eachSecret) }),
         ...(args.files !== undefined && { files: filesWithSums(args.files) }),
         ...withSecret(args, "registry", "password"),
         ...withSecret(args, "backup", "passphrase"),
-        ...withSecret(args, "k0s", "downloadUrl", secretWithLogin),
+        ...withSecret(args, "k0s", "downloadUrl", secretIfCredentials),
         owner: ownerIn(name, parent),
     };
 }
 
 /**
- * What is no input, made secret. It will be refused, and Pulumi prints the whole value of a refused property: of a `conection`,
- * or a key that stands beside `connection` instead of in it.
+ * Marks unrecognised arguments as secret. `check` rejects them, and Pulumi prints the whole value of a rejected
+ * property, which could expose the key in a misspelt `conection` or a misplaced `privateKey`.
  */
-function hidden(args: object): Record<string, unknown> {
-    const strange = Object.entries(args).filter(
+function unknownArgsAsSecrets(args: object): Record<string, unknown> {
+    const unrecognised = Object.entries(args).filter(
         ([name, value]) => !(name in NODE_FIELDS.controller) && value !== undefined,
     );
-    return Object.fromEntries(strange.map(([name, value]) => [name, sdk.secret(value)]));
+    return Object.fromEntries(unrecognised.map(([name, value]) => [name, sdk.secret(value)]));
 }
 
-/** The object of that name with one field of it secret; nothing where the program does not give the object. */
+/** Returns `{ [name]: args[name] }` with `field` marked secret, or `{}` if that input is not set. */
 function withSecret(
     args: object,
     name: "registry" | "backup" | "k0s",
@@ -111,14 +113,14 @@ function withSecret(
     };
 }
 
-/** Their names are worth seeing in a preview. */
+/** Marks each value separately, so that a preview still shows the names of the variables. */
 function eachSecret<T extends object>(variables: T): T {
     const given = Object.entries(variables).filter(([, value]) => value !== undefined);
     return Object.fromEntries(given.map(([name, value]) => [name, sdk.secret(value as unknown)])) as T;
 }
 
-/** URLs without credentials are worth seeing in a preview. */
-function secretWithLogin(url: unknown): unknown {
+/** Marks a URL as secret only if it contains credentials, so that a preview shows other URLs. */
+function secretIfCredentials(url: unknown): unknown {
     return whenKnown(url, (known) => (typeof known === "string" && hasCredentials(known) ? sdk.secret(known) : known));
 }
 
@@ -136,7 +138,7 @@ function withSecrets<T extends Login>(login: pulumi.Input<T>): pulumi.Input<T> {
     });
 }
 
-/** The login of its controllers is always with it, so that the output `cluster` of one node can be the input of another. */
+/** Always fills in `cluster.connection`, so that one node's `cluster` output can be another node's input. */
 function clusterWithSecrets(
     cluster: pulumi.Input<ClusterArgs>,
     own: pulumi.Input<ConnectionArgs>,
@@ -148,7 +150,7 @@ function clusterWithSecrets(
     }));
 }
 
-/** `Array.isArray` makes `any` of a read-only list. */
+/** `Array.isArray` alone would narrow a read-only array to `any[]`. */
 function isList<T>(value: readonly T[]): value is readonly T[] {
     return Array.isArray(value);
 }
@@ -166,7 +168,7 @@ function withSecretLogin(controller: ControllerAddressArgs): ControllerAddressAr
     return connection === undefined ? controller : { ...controller, connection: withSecrets(connection) };
 }
 
-/** A host key belongs to one host, and so does the address that a connection of `@pulumi/command` has. */
+/** Drops the fields that apply to one machine only: `hostKey`, and the `host` of a `@pulumi/command` connection. */
 function withoutHostKey(connection: pulumi.Input<ConnectionArgs>): pulumi.Input<ConnectionArgs> {
     return lift(connection, ({ hostKey: _, host: __, ...rest }) => rest);
 }

@@ -10,7 +10,7 @@ const address = engineAddress(process.argv);
 const log = address && new EngineLog(`${address.host}:${address.port}`, process.argv[1] ?? "");
 sendDiagnosticsTo(log?.send);
 
-/** The engine may end the run as soon as a call has returned. */
+/** Flushes the log before each method returns, because the engine may end the run immediately afterwards. */
 function flushing(methods: provider.NodeProvider): provider.NodeProvider {
     if (log === undefined) return methods;
     const flush = (): Promise<void> => log.flush();

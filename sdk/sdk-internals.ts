@@ -16,7 +16,7 @@ interface ResourceInternals {
 
 /** Safety checks depend on these members, so a missing one must stop the program. */
 function requireMembers<T>(object: object, names: readonly (keyof T & string)[]): T {
-    // An output's proxy returns a value for any name, but leaves `in` alone.
+    // Use `in`, because an Output is a proxy that returns a value for any property name.
     const missing = names.filter((name) => !(name in object));
     if (missing.length === 0) return object as T;
     throw new sdk.RunError(
@@ -34,7 +34,7 @@ export function rpcKeepAlive(): () => () => void {
 }
 
 export interface Lineage {
-    /** Of the resource and its parents, outermost first. */
+    /** The types of the resource and its parents, outermost first. */
     readonly types: readonly string[];
     /** Includes an inherited `protect`. */
     readonly protect: boolean | undefined;
@@ -94,7 +94,10 @@ export function watchConstructRequests(): (
     };
 }
 
-/** The URN has the types too, but as an output: with its parent's, a resource would wait for all of that parent's children. */
+/**
+ * Reads the types from private SDK fields. The URN has them too, but it is an output, and a resource that used its
+ * parent's URN would depend on all of that parent's children.
+ */
 export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     if (resource === undefined) return { types: [], protect: undefined };
     const remote = remoteTypes.get(resource);

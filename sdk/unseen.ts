@@ -1,6 +1,8 @@
 /**
- * Under `--continue-on-error` the engine skips every node that depends on a failed machine, and then runs the deletes. If it has skipped all
- * nodes that carry the manifest, the provider would take the run for a `destroy`. A resource without dependencies then delivers the manifest.
+ * The provider learns which nodes the program declares from the "manifest", a list that some nodes ("carriers") have as
+ * an input. Under `--continue-on-error`, Pulumi skips every node that depends on a failed machine, and still runs the
+ * deletes. If it has skipped all carriers, the provider would mistake the run for a `destroy`. This module then sends
+ * the manifest through an extra resource without dependencies.
  */
 import { createHash } from "node:crypto";
 import type * as pulumi from "@pulumi/pulumi";
@@ -8,7 +10,7 @@ import { sdk } from "./program-sdk";
 import { internalsOf, isMocked, rpcKeepAlive } from "./sdk-internals";
 import { manifestStub } from "./stub";
 
-/** The nodes that one manifest lists. */
+/** Watches the nodes of one manifest, and registers the extra resource if it is needed. */
 export class Delivery {
     private waiting = 0;
     private hasArrived = false;
@@ -20,12 +22,12 @@ export class Delivery {
     watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, isCarrier: boolean): void {
         if (sdk.runtime.isDryRun() || isMocked()) return;
         this.waiting += 1;
-        // Outside `settle`, whose errors are ignored.
+        // These calls throw on an unsupported SDK, so they stay outside `settle`, whose errors are ignored.
         const [urn, id, host] = [internalsOf(node.urn), internalsOf(node.id), internalsOf(node.host)];
         const keepAlive = rpcKeepAlive();
         const settle = async (): Promise<void> => {
             await urn.promise();
-            // An inline program ends with its last registration, unless it is kept alive for one more.
+            // An inline Automation API program would end after its last registration. Keep it alive for `deliver`.
             setImmediate(keepAlive());
             // The outputs of a skipped node are unknown, and so is the ID of one that was not created.
             const [exists, hasRun] = await Promise.all([id.isKnown, host.isKnown]);

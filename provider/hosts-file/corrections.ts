@@ -8,7 +8,10 @@ import type { DescribedNode } from "./listed";
 import type { Reading } from "./strict";
 import { fieldFor, problemsOf, stepsOf } from "./validate";
 
-/** A difference between the 0.2.0 reading and the strict one. Its message completes "the strict reading …". */
+/**
+ * A difference between how release 0.2.0 read a hosts file and how `strict: true` reads it. The message completes the
+ * sentence "the strict reading …".
+ */
 export interface Correction extends Diagnostic {
     /** Whether it would drain and reset an existing node. */
     readonly isDestructive: boolean;
@@ -55,7 +58,7 @@ function changedInputs(before: DescribedNode, after: DescribedNode): string[] {
     );
     if (before.name !== after.name && !changed.includes("nodeName")) changed.push("name");
     if (changed.length === 0) return [];
-    // No stack can hold an invalid value.
+    // Ignore invalid inputs: they could never be deployed, so no existing node has them.
     const invalid = [before, after]
         .flatMap(({ kind, args }) => problemsOf(kind, { ...args, cluster: UNKNOWN }))
         .map(({ property }) => stepsOf(property)[0]);

@@ -15,7 +15,10 @@ export function listOwn(document: YamlDocument, report: Reporter): Listed {
     return { ...listed, hosts: listed.hosts.map((host) => checkedHost(host, document, report)) };
 }
 
-/** The entries merged with the shared connection. This is also the whole of the 0.2.0 reading, so its result must not change. */
+/**
+ * Merges each host entry with the shared connection. The reader that reproduces release 0.2.0 (legacy.ts) uses this
+ * too, so the result must not change.
+ */
 export function listOwnEntries(file: Bag, report: Reporter): Listed {
     for (const { property, reason } of checkedBy(HOSTS_FILE, file, () => undefined).failures) {
         report.error(stepsOf(property), `${property} ${reason}`);
@@ -45,7 +48,10 @@ function hostsOf(kind: NodeKind, file: Bag): ListedHost[] {
     });
 }
 
-/** Keeps or reports what the merge and the input check would drop. */
+/**
+ * Handles fields that would otherwise be dropped silently. For example, it rejects `cluster` on a host, and keeps a
+ * label without a value as "".
+ */
 function checkedHost(host: ListedHost, document: YamlDocument, report: Reporter): ListedHost {
     const entry = bagOf(valueAt(document.verbatim, host.at));
     const { name, connection } = entry;

@@ -5,7 +5,7 @@ import type { NodeKind } from "../model/inputs";
 
 const bag = map(anything, () => undefined);
 
-/** The sections of `hosts.yaml`. What is in them is looked at with the nodes that come of it. */
+/** The top-level sections of `hosts.yaml`. Their content is validated later, as the inputs of each node. */
 export const HOSTS_FILE = object({
     cluster: { shape: bag },
     connection: { shape: bag },
@@ -13,10 +13,13 @@ export const HOSTS_FILE = object({
     workers: { shape: list(anything) },
 });
 
-/** Inputs that a host of the file has from elsewhere, or that are for programs. */
+/** Inputs that a host entry does not offer: `cluster` and `owner` are filled in, and `triggers` is for programs. */
 const NOT_IN_FILES: ReadonlySet<string> = new Set(["cluster", "owner", "triggers"]);
 
-/** JSON Schema (draft 7) of `hosts.yaml`, for editors. It lets more pass than the parser, never less. */
+/**
+ * JSON Schema (draft 7) of `hosts.yaml`, for editors. It may accept a file that the parser rejects, but never the
+ * reverse.
+ */
 export function hostsSchema(): JsonSchema {
     const { connection, cluster } = NODE_FIELDS.controller;
     const { required: _, ...clusterSchema } = cluster?.shape.schema ?? {};
@@ -35,7 +38,7 @@ export function hostsSchema(): JsonSchema {
 }
 
 function hostSchema(kind: NodeKind): JsonSchema {
-    // Workers have the inputs of controllers too, with the one value that means nothing.
+    // An input without a schema does not apply to this kind of node, such as `backup` on a worker.
     const fields: Fields = Object.fromEntries(
         Object.entries(NODE_FIELDS[kind]).filter(
             ([name, { shape }]) => !NOT_IN_FILES.has(name) && shape.schema !== undefined,
@@ -44,7 +47,7 @@ function hostSchema(kind: NodeKind): JsonSchema {
     return { anyOf: [{ type: "string" }, objectSchema({ name: { shape: text() }, ...fields })] };
 }
 
-/** In a file each login may name the file of its key. */
+/** Adds `keyPath` to every SSH connection in the schema: a hosts file may refer to a private key by its path. */
 function withKeyPaths(schema: unknown): unknown {
     if (Array.isArray(schema)) return schema.map(withKeyPaths);
     if (!isBag(schema)) return schema;

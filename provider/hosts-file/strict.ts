@@ -10,7 +10,7 @@ import { listOwn } from "./own";
 import { checkHostCount, checkUniqueNames, validatedNodes } from "./validate";
 import type { Variables } from "./variables";
 
-/** One reading of a file. */
+/** The result of interpreting a hosts file, either strictly or as release 0.2.0 did. */
 export interface Reading {
     readonly document: YamlDocument;
     readonly listed: Listed;

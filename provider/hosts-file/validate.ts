@@ -63,7 +63,8 @@ export function validatedNodes(
             "the file lists no controller; add one, or pass its address with --controller (hostsFromFile: the option controllers)",
         );
     } else if (invalid.length === 0) {
-        // The cluster repeats the addresses and connections of the hosts, and would repeat their errors.
+        // Validate `cluster` only if all hosts are valid: it repeats their addresses and connections, and would repeat
+        // their errors.
         isValid("worker", { host: UNKNOWN, cluster }, []);
     }
     for (const [{ at }, first] of duplicates(listed.hosts, addressOf)) {

@@ -39,7 +39,7 @@ export class Variables {
         private readonly environment: Environment,
         readonly isDeferred: boolean,
     ) {
-        // A file cannot contain its own hash.
+        // A file cannot contain its own hash, so placeholders never collide with its text.
         this.prefix = `x${hash(source)}`;
         this.placeholder = new RegExp(`(${this.prefix}[0-9a-f]{16})`);
         this.text = source

@@ -16,14 +16,14 @@ import { STORED_MANIFEST } from "../model/manifest";
 import { incompleteVersion } from "../model/k0s-version";
 
 export interface CheckResult {
-    /** Complete: every default filled in, values that are not known yet untouched. */
+    /** The inputs with all defaults applied. Values that are unknown in a preview are unchanged. */
     readonly inputs: Bag;
     readonly failures: readonly Problem[];
 }
 
 /**
- * Checks the inputs of a program and fills the defaults in. It contacts nothing, never throws, and accepts its own
- * answer (Pulumi sends old inputs again under `ignoreChanges`). No failure holds a value that may be secret.
+ * Validates a node's inputs and applies the defaults. It does no I/O and never throws. Its result is valid input too,
+ * because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
     const {
@@ -36,7 +36,7 @@ export function check(kind: NodeKind, news: Bag): CheckResult {
     } = news;
     const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
     const { manifest, cascadeLimit } = bagOf(intent);
-    const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, combinations);
+    const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, checkCombinations);
     const cluster = withoutRepeatedLogins(inputs["cluster"]);
     return {
         inputs: {
@@ -47,25 +47,31 @@ export function check(kind: NodeKind, news: Bag): CheckResult {
     };
 }
 
-/** The same for values of any shape with `connection` and `cluster` as nodes have them. `further`: what depends on several values. */
+/**
+ * Validates `given` against any shape (a validator from shape.ts). `checkAcrossFields` checks the rules that involve
+ * several fields; by default, those of the SSH connections.
+ */
 export function checkedBy(
     shape: Shape,
     given: Bag,
-    further: (inputs: Bag, report: Report) => void = logins,
+    checkAcrossFields: (inputs: Bag, report: Report) => void = logins,
 ): CheckResult {
     const failures: Problem[] = [];
     const report: Report = (property, reason) => failures.push({ property, reason });
     try {
         const inputs = shape(withoutRepeatedHosts(given), "", report) as Bag;
-        further(inputs, report);
-        return { inputs, failures: failures.filter((failure) => !isCopied(failure, failures)) };
+        checkAcrossFields(inputs, report);
+        return { inputs, failures: failures.filter((failure) => !isDuplicateFailure(failure, failures)) };
     } catch (error) {
         report("", `cannot be validated because of a bug in pulumi-mke: ${messageOf(error)}`);
         return { inputs: given, failures };
     }
 }
 
-/** A connection that is shared with `@pulumi/command` has the host too, which says nothing new where it is the same. */
+/**
+ * Drops `connection.host` if it equals the `host` beside it, so that a program can reuse a connection object of
+ * `@pulumi/command`.
+ */
 function withoutRepeatedHosts(given: Bag): Bag {
     const cluster = bagOf(given["cluster"]);
     const { controllers } = cluster;
@@ -73,12 +79,12 @@ function withoutRepeatedHosts(given: Bag): Bag {
     const listed = controllers.map((one: unknown) => (isBag(one) ? withoutRepeatedHost(one) : one));
     return {
         ...withoutRepeatedHost(given),
-        cluster: { ...cluster, ...loginOfAll(cluster, listed), controllers: listed },
+        cluster: { ...cluster, ...sharedConnectionWithoutHost(cluster, listed), controllers: listed },
     };
 }
 
-/** The login of all controllers may be one that `@pulumi/command` has for one of them. */
-function loginOfAll({ connection }: Bag, controllers: readonly unknown[]): Bag {
+/** Drops `host` from `cluster.connection` if it is the address of any listed controller. */
+function sharedConnectionWithoutHost({ connection }: Bag, controllers: readonly unknown[]): Bag {
     const hosts = controllers.map((one) => (isBag(one) ? one["host"] : one));
     const logins = hosts.map((host) => withoutRepeatedHost({ host, connection })["connection"]);
     return defined({ connection: logins.find((login) => login !== connection) ?? connection });
@@ -97,32 +103,32 @@ function isSameHost(one: string, other: string): boolean {
     return normalAddress(one) === normalAddress(other);
 }
 
-/** Controllers are mostly logged in to as the host is: faults of one login are told once. */
-function isCopied({ property, reason }: Problem, failures: readonly Problem[]): boolean {
+/** The controllers usually share the node's connection. An error in it is reported once, not again under `cluster`. */
+function isDuplicateFailure({ property, reason }: Problem, failures: readonly Problem[]): boolean {
     const original = property.replace(/^cluster\.(controllers\[\d+\]\.)?/, "");
     return original !== property && failures.some((other) => other.property === original && other.reason === reason);
 }
 
 /**
- * The same shape without complaints: what an older version, or an interrupted operation, stored, completed with today's
- * defaults. Fields that are not inputs are left out.
+ * Applies the current defaults, without validation, to inputs that an older release or an interrupted operation stored.
+ * Fields that are not inputs are dropped.
  */
 export function completeInputs(kind: NodeKind, stored: Bag): NodeInputs {
     const inputs = Object.fromEntries(Object.keys(NODE_FIELDS[kind]).map((name) => [name, stored[name]]));
     return withLogins(NODE_SHAPES[kind](inputs, "", silent) as GivenInputs);
 }
 
-function combinations(inputs: Bag, report: Report): void {
+function checkCombinations(inputs: Bag, report: Report): void {
     logins(inputs, report);
     k0sSource(bagOf(inputs["k0s"]), report);
     upgradeVersion(inputs, report);
-    backupPlace(bagOf(inputs["backup"]), report);
+    backupDestination(bagOf(inputs["backup"]), report);
     registryLogin(bagOf(inputs["registry"]), report);
     drainTimes(bagOf(inputs["drain"]), report);
     directories(inputs, report);
     controllerLimits(bagOf(inputs["cluster"]), report);
     withoutKubelet(inputs, report);
-    differentTaints(inputs, report);
+    uniqueTaints(inputs, report);
     cgroups(inputs, report);
     filesInPlace(inputs, report);
     k0sConfiguration(inputs["k0sConfig"], report);
@@ -160,7 +166,7 @@ function login(value: unknown, at: string, report: Report): void {
     if (isKey && privateKeyPassword !== UNKNOWN) keyContent(privateKey, privateKeyPassword, `${at}.privateKey`, report);
 }
 
-/** Brings ssh2 along, which a program without keys does not wait for. */
+/** Loaded lazily, so that a program without private keys does not wait for ssh2 to load. */
 const keyReader = () => require("../adapters/ssh/private-key") as typeof import("../adapters/ssh/private-key");
 
 function keyContent(key: string, passphrase: unknown, at: string, report: Report): void {
@@ -186,8 +192,8 @@ function k0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report:
     }
 }
 
-/** A backup holds the keys of the cluster: unencrypted only where that is said (safety.md 23). */
-function backupPlace({ skip, directory, passphrase, unencrypted }: Bag, report: Report): void {
+/** A backup contains the cluster's private keys, so an unencrypted local copy requires an opt-in (safety.md 23). */
+function backupDestination({ skip, directory, passphrase, unencrypted }: Bag, report: Report): void {
     if (directory === undefined) {
         if (passphrase !== undefined) report("backup.passphrase", "requires backup.directory");
         if (unencrypted === true) report("backup.unencrypted", "requires backup.directory");
@@ -222,7 +228,7 @@ function directories(inputs: Bag, report: Report): void {
     if (isInside(dataDir, kubeletRootDir)) report("kubeletRootDir", "must not contain dataDir");
 }
 
-/** Not as long as the path is not known. */
+/** False while the path is unknown in a preview. */
 function isInside(path: unknown, directory: unknown): boolean {
     if (typeof path !== "string" || typeof directory !== "string" || path === UNKNOWN) return false;
     return path === directory || path.startsWith(`${directory}/`);
@@ -243,8 +249,8 @@ function withoutKubelet({ role, labels, taints, startupTaints, kubeletRootDir }:
     if (kubeletRootDir !== undefined) report("kubeletRootDir", reason);
 }
 
-/** A Node has one taint of a key and effect. */
-function differentTaints(inputs: Bag, report: Report): void {
+/** Kubernetes allows a Node only one taint with a given key and effect. */
+function uniqueTaints(inputs: Bag, report: Report): void {
     const seen = new Set<string>();
     for (const input of ["taints", "startupTaints"]) {
         const taints = inputs[input];

@@ -10,7 +10,7 @@ import { described, type Fields, list, number, object, pattern, quote, type Repo
 
 const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$/;
 
-/** Nothing but numbers and points is a mistyped address: no top-level domain is a number. */
+/** A name of only digits and dots, such as `10.0.0`, is a mistyped IP address: no top-level domain is numeric. */
 const NUMBERS = /^[0-9.]+$/;
 
 /** Underscores are for OpenSSH aliases: see `checkAlias`. */
@@ -79,7 +79,8 @@ export const cluster = object({
         ),
     },
     caFingerprint: { shape: pattern(/^sha256:[0-9a-f]{64}$/, "sha256:<64 hexadecimal digits, lower case>") },
-    // A lone controller may be removed only by its own rule (`onLastController`); etcd gains nothing from more than seven.
+    // The minimum is 1 because `onLastController` governs the last controller's removal. etcd gains nothing from more
+    // than seven members.
     minControllers: { shape: controllerCount(), fallback: 1 },
     maxControllers: { shape: controllerCount(), fallback: 7 },
 });

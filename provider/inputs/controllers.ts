@@ -3,8 +3,9 @@ import { type Bag, isBag } from "../model/bag";
 import type { GivenInputs, NodeInputs } from "../model/inputs";
 
 /**
- * `cluster.controllers` is said in several ways: addresses, objects, a login for all of them, one of their own. That is how state
- * keeps it, and all code behind this file sees one form: each controller with the login that is used for it.
+ * Normalises `cluster.controllers` to a list of `{ host, connection }`, the only form that the rest of the provider
+ * uses. In the program and the state, an entry may also be a bare address, or omit `connection` to use
+ * `cluster.connection`.
  */
 export function withLogins(given: GivenInputs): NodeInputs;
 export function withLogins(given: Bag): Bag;
@@ -20,7 +21,10 @@ export function withLogins(given: GivenInputs | Bag): NodeInputs | Bag {
     return { ...given, cluster: { ...rest, controllers: complete } };
 }
 
-/** The same `cluster` with no login said twice: each copy of a key in it is two in the state. */
+/**
+ * Drops each controller's `connection` that equals `cluster.connection`, and drops the latter if no controller uses it.
+ * This keeps the state small: every copy of a private key is stored twice, as an input and as an output.
+ */
 export function withoutRepeatedLogins(cluster: unknown): unknown {
     if (!isBag(cluster) || !Array.isArray(cluster["controllers"])) return cluster;
     const { connection: shared, ...rest } = cluster;

@@ -7,49 +7,49 @@ import { withLogins } from "./controllers";
 import { NODE_FIELDS } from "./schema";
 import { bool, type Fields, list, number, object, quote, type Shape, text } from "./shape";
 
-/** What all functions are given to find the cluster with. */
+/** The validated arguments that `getCluster` and `getKubeconfig` share. */
 export interface LookInputs {
-    /** Each controller has the login that is used for it. */
+    /** Every controller has its `connection` filled in. */
     readonly cluster: ClusterInputs;
-    /** Seconds for all of it. */
+    /** Timeout of the whole call in seconds. */
     readonly timeout: number;
 }
 
 export interface KubeconfigInputs extends LookInputs {
-    /** URL. */
+    /** URL of the API server. */
     readonly server?: string;
     readonly tlsServerName?: string;
     /** Point at the first usable controller instead of the first listed one. */
     readonly failover: boolean;
-    /** Absent: the admin. */
+    /** Default: the k0s admin. */
     readonly user?: string;
     readonly groups: readonly string[];
-    /** Hours. */
+    /** Lifetime of the user's certificate in hours. */
     readonly expiresAfter: number;
 }
 
 export interface ClusterLookInputs extends LookInputs {
-    /** No cluster is no error. */
+    /** Return undefined instead of failing if the cluster cannot be queried. */
     readonly optional: boolean;
 }
 
 const ADMINS = "system:masters";
-/** The signer's own minimum is ten minutes. */
+/** Stays above the minimum lifetime that Kubernetes issues certificates for, which is ten minutes. */
 const HOURS = { min: 1, expected: "1 hour or more" };
 const YEAR = 8760;
 
 const { connection, cluster } = NODE_FIELDS.worker;
 
-const look: Fields = {
+const commonFields: Fields = {
     ...(connection && { connection }),
     ...(cluster && { cluster }),
     timeout: { shape: number({ min: 1, expected: "1 second or more" }), fallback: 60 },
 };
 
 const SHAPES = {
-    getCluster: object({ ...look, optional: { shape: bool, fallback: false } }),
+    getCluster: object({ ...commonFields, optional: { shape: bool, fallback: false } }),
     getKubeconfig: object({
-        ...look,
+        ...commonFields,
         server: { shape: text(server) },
         tlsServerName: { shape: text(serverName) },
         failover: { shape: bool, fallback: false },
@@ -67,9 +67,9 @@ export function kubeconfigInputs(given: Bag): KubeconfigInputs {
     return checked("getKubeconfig", given) as unknown as KubeconfigInputs;
 }
 
-/** With every default. Fails with an InputError that names each property that is wrong. */
+/** Returns the arguments with defaults applied, or throws an InputError that names every invalid property. */
 function checked(name: keyof typeof SHAPES, given: Bag): Bag {
-    const { inputs, failures } = checkedBy(SHAPES[name], withLoginBeside(given));
+    const { inputs, failures } = checkedBy(SHAPES[name], withDefaultConnection(given));
     const { user, groups } = inputs;
     const reasons = failures.map(({ property, reason }) => `${property} ${reason}`);
     if (user === undefined && Array.isArray(groups) && groups.length > 0) reasons.push("groups needs a user");
@@ -81,8 +81,11 @@ function checked(name: keyof typeof SHAPES, given: Bag): Bag {
     });
 }
 
-/** The login beside `cluster` is that of all controllers unless it has one; its host and host key are another machine's. */
-function withLoginBeside(given: Bag): Bag {
+/**
+ * Uses the `connection` argument as the default of `cluster.connection`. Its `host` and `hostKey` are dropped, because
+ * they describe a single machine.
+ */
+function withDefaultConnection(given: Bag): Bag {
     const { hostKey: _, host: __, ...connection } = bagOf(given["connection"]);
     const { cluster } = given;
     if (!isBag(cluster)) return given;

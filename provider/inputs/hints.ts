@@ -1,9 +1,9 @@
 export const NOT_A_PATH = 'is not an input; privateKey takes the key itself: fs.readFileSync(path, "utf8")';
 
-/** For names that are no inputs of a node: what the reader most likely means. */
+/** Error messages for names that users commonly mistake for node inputs. Each points to the right input. */
 export const hints = {
     name: "is not an input; did you mean nodeName?",
-    // k0sctl's words for a host.
+    // Field names from k0sctl.yaml.
     address: "is not supported here; use host",
     ssh: "is not supported here; use connection, and host for the address",
     keyPath: `${NOT_A_PATH}, in connection`,
@@ -23,7 +23,7 @@ export const hints = {
     controllers: "is not supported here; use cluster.controllers",
 };
 
-/** k0sctl's phases. */
+/** Error messages for k0sctl's hook names, which `hooks` does not accept. */
 export const hookHints = {
     apply: "is not a supported hook; use beforeAdd and afterAdd",
     install: "is not a supported hook; use beforeAdd and afterAdd",

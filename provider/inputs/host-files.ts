@@ -24,7 +24,10 @@ const file = object(
     },
 );
 
-/** The input `files`; what is said of their paths depends on other inputs. */
+/**
+ * Validates the entries of `files`. `filesInPlace` validates their paths, which requires other inputs such as
+ * `dataDir`.
+ */
 export const hostFiles = map(file, () => undefined);
 
 export function filesInPlace(inputs: Bag, report: Report): void {
@@ -33,15 +36,15 @@ export function filesInPlace(inputs: Bag, report: Report): void {
     const paths = Object.keys(files);
     for (const path of paths) {
         const at = `files[${quote(path)}]`;
-        const why = filePath(path) ?? whoseIs(path, inputs);
+        const why = filePath(path) ?? whyReserved(path, inputs);
         if (why !== undefined) report(at, why);
         if (paths.some((other) => path.startsWith(`${other}/`)))
             report(at, "is below another path in files, which is not a directory");
-        origin(files[path], at, report);
+        checkContentSource(files[path], at, report);
     }
 }
 
-function origin(given: unknown, at: string, report: Report): void {
+function checkContentSource(given: unknown, at: string, report: Report): void {
     if (given === UNKNOWN || !isBag(given)) return;
     const { source, content, sha256 } = given;
     if (source === undefined && content === undefined) report(at, "needs source or content");
@@ -49,10 +52,10 @@ function origin(given: unknown, at: string, report: Report): void {
     if (source === undefined && sha256 !== undefined) report(`${at}.sha256`, "requires source");
 }
 
-/** Directories in the data directory that k0s reads and others fill. */
-const OF_DATA = ["images", "manifests"];
+/** The subdirectories of `dataDir` in which k0s expects files from users. */
+const USER_DIRECTORIES = ["images", "manifests"];
 
-const OWN_PATHS: readonly (readonly [RegExp, string])[] = [
+const RESERVED_PATHS: readonly (readonly [RegExp, string])[] = [
     [/^\/etc\/k0s\/k0s\.yaml$/, "is k0s's configuration: use the input k0sConfig"],
     [/^\/etc\/k0s\/k0stoken$/, "is the join token, which pulumi-mke creates"],
     [/^\/etc\/pulumi-mke\//, "is reserved for pulumi-mke"],
@@ -64,14 +67,16 @@ const OWN_PATHS: readonly (readonly [RegExp, string])[] = [
     [/^\/(dev|proc|run|sys)\//, "does not survive a reboot"],
 ];
 
-/** Why nothing of the program may lie there; undefined: it may. */
-function whoseIs(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
+/** Returns why `files` must not write to this path, or undefined if it may. */
+function whyReserved(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
     if (path === bagOf(k0s)["installPath"]) return "is the k0s binary: use the input k0s";
     if (typeof kubeletRootDir === "string" && path.startsWith(`${kubeletRootDir}/`)) return "is inside kubeletRootDir";
     if (typeof dataDir === "string" && path.startsWith(`${dataDir}/`)) {
         const [first = ""] = path.slice(dataDir.length + 1).split("/", 1);
-        const isIn = OF_DATA.includes(first) && path !== `${dataDir}/${first}`;
-        return isIn || !OWN_ENTRIES.has(first) ? undefined : `is inside dataDir, where ${first} belongs to k0s`;
+        const isInUserDirectory = USER_DIRECTORIES.includes(first) && path !== `${dataDir}/${first}`;
+        return isInUserDirectory || !OWN_ENTRIES.has(first)
+            ? undefined
+            : `is inside dataDir, where ${first} belongs to k0s`;
     }
-    return OWN_PATHS.find(([pattern]) => pattern.test(path))?.[1];
+    return RESERVED_PATHS.find(([pattern]) => pattern.test(path))?.[1];
 }

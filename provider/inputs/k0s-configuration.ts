@@ -3,25 +3,28 @@ import { type Bag, bagOf, isBag, isMissing, UNKNOWN } from "../model/bag";
 
 const API_VERSION = "k0s.k0sproject.io/v1beta1";
 const KIND = "ClusterConfig";
-const PARTS = new Set(["apiVersion", "kind", "metadata", "spec"]);
+const TOP_LEVEL_FIELDS = new Set(["apiVersion", "kind", "metadata", "spec"]);
 
-/** What k0s would not take, what this package cannot work with, and what belongs to one host and has inputs of its own. */
+/**
+ * Validates the `k0sConfig` input. Rejects a malformed ClusterConfig, storage that pulumi-mke cannot manage, and
+ * per-host addresses, which belong in `privateAddress`.
+ */
 export function k0sConfiguration(config: unknown, report: Report): void {
     if (!isBag(config)) return;
     for (const name of Object.keys(config)) {
-        if (!PARTS.has(name)) report(`k0sConfig.${name}`, "belongs in k0sConfig.spec");
+        if (!TOP_LEVEL_FIELDS.has(name)) report(`k0sConfig.${name}`, "belongs in k0sConfig.spec");
     }
-    is("apiVersion", config, API_VERSION, report);
-    is("kind", config, KIND, report);
+    checkConstant("apiVersion", config, API_VERSION, report);
+    checkConstant("kind", config, KIND, report);
     const { spec } = config;
     if (!isMissing(spec) && spec !== UNKNOWN && !isBag(spec)) report("k0sConfig.spec", "must be an object");
-    storage(bagOf(bagOf(spec)["storage"]), report);
+    checkStorage(bagOf(bagOf(spec)["storage"]), report);
     if (!isMissing(bagOf(bagOf(spec)["api"])["address"])) {
         report("k0sConfig.spec.api.address", "is not supported here; use privateAddress");
     }
 }
 
-function storage(given: Bag, report: Report): void {
+function checkStorage(given: Bag, report: Report): void {
     const etcd = bagOf(given["etcd"]);
     const { type } = given;
     if (!isMissing(type) && type !== "etcd" && type !== UNKNOWN) {
@@ -43,7 +46,7 @@ function storage(given: Bag, report: Report): void {
     }
 }
 
-function is(name: "apiVersion" | "kind", config: Bag, expected: string, report: Report): void {
+function checkConstant(name: "apiVersion" | "kind", config: Bag, expected: string, report: Report): void {
     const value = config[name];
     if (isMissing(value) || value === expected || value === UNKNOWN) return;
     report(`k0sConfig.${name}`, `must be ${expected}, got ${quote(value)}`);

@@ -1,7 +1,9 @@
 import { misspelling } from "../basics/key-spelling";
 import { ANY_KEY } from "../model/inputs";
 
-/** Rules for SSH keys. Each answers what is wrong, or undefined, and never quotes what it was given. */
+/**
+ * Validators for SSH keys. Each returns an error message, or undefined if the key is valid. No message quotes the key.
+ */
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]*)-----([\s\S]*?)-----END \1-----/;
 const PUBLIC_KEY = /^(ssh-|ecdsa-sha2-|sk-)/;
@@ -12,10 +14,10 @@ export function privateKey(value: string): string | undefined {
     const misspelled = misspelling(text);
     if (misspelled !== undefined) return misspelled;
     if (BLOCK.exec(text)?.[1]?.endsWith("PRIVATE KEY") === true) return undefined;
-    return `is not a private key: ${whatItIs(text)}`;
+    return `is not a private key: ${whyNotPrivateKey(text)}`;
 }
 
-function whatItIs(text: string): string {
+function whyNotPrivateKey(text: string): string {
     if (text === "") return "it is empty";
     if (PUBLIC_KEY.test(text) || /BEGIN [A-Z0-9 ]*PUBLIC KEY/.test(text)) {
         return "it is a public key; the private one is in the file without .pub";
@@ -27,7 +29,7 @@ function whatItIs(text: string): string {
     return "it has no line -----BEGIN … PRIVATE KEY-----";
 }
 
-/** True where the text shows that the key cannot be read without a passphrase. */
+/** Whether the key's header shows that it requires a passphrase. */
 export function isEncrypted(key: string): boolean {
     if (/^\s*PuTTY-User-Key-File-2:/.test(key)) return !/^Encryption: none\r?$/m.test(key);
     const [, label = "", body = ""] = BLOCK.exec(key.trim()) ?? [];
@@ -35,7 +37,7 @@ export function isEncrypted(key: string): boolean {
     return label === "OPENSSH PRIVATE KEY" && opensshCipher(body) !== "none";
 }
 
-/** The name after the magic `openssh-key-v1\0`, a length and a string: at the beginning. */
+/** An OpenSSH private key starts with `openssh-key-v1\0`, then a 4-byte length and the name of its cipher. */
 function opensshCipher(body: string): string {
     const bytes = Buffer.from(body.slice(0, 100), "base64");
     const start = "openssh-key-v1\0".length;
@@ -54,7 +56,7 @@ export function hostKey(value: string): string | undefined {
     return "must be a public key of the host (ssh-ed25519 AAAA…), its fingerprint (SHA256:…) or any";
 }
 
-/** A public key repeats its type inside. */
+/** The base64 body of a public key starts with a 4-byte length and the key's type, such as `ssh-ed25519`. */
 function isKeyOfType(body: string, type: string): boolean {
     const bytes = Buffer.from(body, "base64");
     return bytes.length > 4 && bytes.subarray(4, 4 + bytes.readUInt32BE(0)).toString("latin1") === type;

@@ -1,4 +1,7 @@
-/** Rules for the texts that end up in Kubernetes or in k0s's command line. Each answers what is wrong, or undefined. */
+/**
+ * Validators for labels, taints, k0s flags and paths. Each returns an error message, or undefined if the value is
+ * valid.
+ */
 import { parseSelector } from "../model/selector";
 import { isDualStack } from "./login-text";
 import { quote } from "./shape";
@@ -8,15 +11,15 @@ const PREFIX = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*
 const TAINT = /^([^=:]+)(=[^=:]*)?:(NoSchedule|PreferNoSchedule|NoExecute)$/;
 const PATH = /^(\/[A-Za-z0-9_.@+-]+)+$/;
 
-/** A reset empties the data directory; these belong to the system whatever is in them. */
+/** System directories, which cannot be `dataDir` or `kubeletRootDir` because a reset erases those. */
 const SYSTEM_DIRECTORIES = new Set(
     "bin boot dev etc home lib lib32 lib64 media mnt opt proc root run sbin srv sys tmp usr var var/lib var/log usr/local"
         .split(" ")
         .map((name) => `/${name}`),
 );
 
-/** Flags that an input of ours, or the work itself, writes. Values: what to say about it. */
-const OWN_FLAGS: Readonly<Record<string, string>> = {
+/** Flags that `installFlags` must not contain, each with the explanation for the error message. */
+const RESERVED_FLAGS: Readonly<Record<string, string>> = {
     "--token-file": "pulumi-mke creates the join token and passes it to k0s",
     "--config": "use the input k0sConfig",
     "-c": "use the input k0sConfig",
@@ -30,14 +33,14 @@ const OWN_FLAGS: Readonly<Record<string, string>> = {
     "--start": "the service is started by pulumi-mke",
 };
 
-const OWN_KUBELET_FLAGS: Readonly<Record<string, string>> = {
+const RESERVED_KUBELET_FLAGS: Readonly<Record<string, string>> = {
     "--hostname-override": "use the input nodeName",
     "--node-ip": "use the input privateAddress",
     "--node-labels": "use the input labels",
     "--register-with-taints": "use the input taints",
 };
 
-/** The kubelet sets these on its Node again and again. */
+/** The kubelet keeps resetting these labels on its Node. */
 const KUBELET_LABELS = new Set(["kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"]);
 
 export function labelKey(key: string): string | undefined {
@@ -46,49 +49,52 @@ export function labelKey(key: string): string | undefined {
 }
 
 export function labelValue(value: string): string | undefined {
-    const fine = value === "" || (value.length <= 63 && NAME.test(value));
-    return fine ? undefined : "must be a label value: at most 63 letters, digits, -, _ and .";
+    const isValid = value === "" || (value.length <= 63 && NAME.test(value));
+    return isValid ? undefined : "must be a label value: at most 63 letters, digits, -, _ and .";
 }
 
 export function taint(value: string): string | undefined {
     const [, key = "", assigned = ""] = TAINT.exec(value) ?? [];
-    const fine = isQualifiedName(key) && labelValue(assigned.slice(1)) === undefined;
-    return fine ? undefined : `must be key=value:Effect or key:Effect (${EFFECTS}), got ${quote(value)}`;
+    const isValid = isQualifiedName(key) && labelValue(assigned.slice(1)) === undefined;
+    return isValid ? undefined : `must be key=value:Effect or key:Effect (${EFFECTS}), got ${quote(value)}`;
 }
 
 export function labelSelector(value: string): string | undefined {
-    const fine = parseSelector(value)?.every(
+    const isValid = parseSelector(value)?.every(
         ({ key, values }) => isQualifiedName(key) && values.every((one) => labelValue(one) === undefined),
     );
-    return fine === true
+    return isValid === true
         ? undefined
         : `must be a label selector such as "app!=storage,tier in (a,b)", got ${quote(value)}`;
 }
 
 const EFFECTS = "NoSchedule, PreferNoSchedule or NoExecute";
 
-/** Names the flag only: a value may be secret. */
+/** Error messages name only the flag, because its value may be secret. */
 export function installFlag(value: string): string | undefined {
     const flag = /^--?[A-Za-z][A-Za-z0-9-]*(?==|$)/.exec(value)?.[0];
     if (flag === undefined) return "must be a single k0s install flag: --name or --name=value";
     if (/[\0\r\n]/.test(value)) return `${flag}: must be a single line`;
-    const own = OWN_FLAGS[flag];
-    if (own !== undefined) return `${flag} cannot be set here: ${own}`;
+    const reserved = RESERVED_FLAGS[flag];
+    if (reserved !== undefined) return `${flag} cannot be set here: ${reserved}`;
     return flag === "--kubelet-extra-args" ? kubeletFlags(value) : undefined;
 }
 
-/** k0s splits them at spaces and takes quotes for a part of a value (k0s 1.36.3, flags.go). */
+/** k0s splits `--kubelet-extra-args` at spaces, and treats quotes as part of the value (k0s 1.36.3, flags.go). */
 function kubeletFlags(value: string): string | undefined {
     const words = value.slice(value.indexOf("=") + 1).split(/\s+/);
     if (words.some((word) => /(^|=)["']|["']$/.test(word)))
         return "--kubelet-extra-args: must not contain quotes, which k0s would pass on as part of the value";
-    // privateAddress takes both addresses as well; this is how people have them in their files.
-    const isFine = (flag: string): boolean =>
+    // Allow a dual-stack `--node-ip`, which existing configurations use, although `privateAddress` accepts two
+    // addresses too.
+    const isAllowed = (flag: string): boolean =>
         flag === "--node-ip" && isDualStack(/--node-ip=(?<both>\S+)/.exec(value)?.groups?.["both"] ?? "");
-    const own = Object.keys(OWN_KUBELET_FLAGS).find(
-        (flag) => new RegExp(`[\\s=]${flag}(=|\\s|$)`).test(value) && !isFine(flag),
+    const reserved = Object.keys(RESERVED_KUBELET_FLAGS).find(
+        (flag) => new RegExp(`[\\s=]${flag}(=|\\s|$)`).test(value) && !isAllowed(flag),
     );
-    return own === undefined ? undefined : `${own} cannot be set in --kubelet-extra-args: ${OWN_KUBELET_FLAGS[own]}`;
+    return reserved === undefined
+        ? undefined
+        : `${reserved} cannot be set in --kubelet-extra-args: ${RESERVED_KUBELET_FLAGS[reserved]}`;
 }
 
 export function directory(value: string): string | undefined {

@@ -1,14 +1,14 @@
-/** Rules for passwords and addresses. Each answers what is wrong, or undefined. */
+/** Validators for passwords and addresses. Each returns an error message, or undefined if the value is valid. */
 import { isIP } from "node:net";
 import { quote } from "./shape";
 
-/** It is given to sudo as a line. */
+/** For values that a line break would cut short, such as the password that sudo reads from standard input. */
 export function oneLine(value: string): string | undefined {
     if (value === "") return "must not be empty";
     return /[\r\n]/.test(value) ? "must be a single line" : undefined;
 }
 
-/** One address, or two: one of each family, the primary one first. */
+/** One IP address, or an IPv4 and an IPv6 address separated by a comma, with the primary address first. */
 export function privateAddress(value: string): string | undefined {
     const addresses = value.split(",");
     if (addresses.length === 1) return reachableAddress(value);
@@ -24,7 +24,7 @@ export function isDualStack(value: string): boolean {
     return families.length === 2 && families.includes(4) && families.includes(6);
 }
 
-/** Peers and the API server must be able to reach it. */
+/** Rejects loopback, unspecified and IPv6 link-local addresses, which etcd peers and the API server cannot reach. */
 function reachableAddress(value: string): string | undefined {
     if (isIP(value) === 0) return `must be an IP address, got ${quote(value)}`;
     const isLocal = /^(127\.|0\.0\.0\.0$|::1?$|fe[89ab][0-9a-f]:)/i.test(value);

@@ -1,9 +1,13 @@
-/** The node inputs that a component's `machine` callback has returned. The SDK sends them as `intent.machine`. */
+/**
+ * A component's `machine` callback creates a node's VM, and may return `nodeName`, `privateAddress` and `labels` for
+ * it. The SDK passes these values to `check` in the property `intent.machine`.
+ */
 import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
 
 /**
- * Applies them to a new node, and to one that was created with them. Any other node stays as it is, because another name would replace it.
- * Pulumi checks a replacement without old inputs, so that counts as new. The node's own inputs take precedence.
+ * Uses those values as defaults for a new node, and for a node that was created with them. Other existing nodes ignore
+ * them, because a changed `nodeName`, for example, would replace the node. A replacement counts as new, because Pulumi
+ * checks it without old inputs.
  */
 export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const { labels, ...others } = bagOf(bagOf(news["intent"])["machine"]);

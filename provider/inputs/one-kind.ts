@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Report, type Shape, silent } from "./shape";
 
-/** An input that only workers have. */
+/** Validator for a worker-only input on a controller: rejects every value. */
 export function none(value: unknown, at: string, report: Report): unknown {
     report(at, "applies only to workers");
     return value;
 }
 
-/** One that only controllers have; workers have it with this one value. */
+/** Validator for a controller-only input on a worker: accepts only the default, `expected`. */
 export function only(expected: string | boolean): Shape {
     return (value, at, report) => {
         if (value !== expected) report(at, "applies only to controllers");
@@ -15,7 +15,7 @@ export function only(expected: string | boolean): Shape {
     };
 }
 
-/** An object that workers have, with every field as it is by default. */
+/** Like `only`, for an object such as `backup`: every field must have its default value. */
 export function onlyDefault(shape: Shape): Shape {
     return (value, at, report) => {
         const complete = shape(value, at, report);

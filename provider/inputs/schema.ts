@@ -31,7 +31,7 @@ import {
     variableValue,
 } from "./value-text";
 
-const someSeconds = number({ min: 1, expected: "1 second or more" });
+const positiveSeconds = number({ min: 1, expected: "1 second or more" });
 const amount = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
 
 const k0s = object(
@@ -52,7 +52,7 @@ const k0s = object(
     { config: "is not supported here; use k0sConfig" },
 );
 
-/** As `mkectl`: a drain that fails does not stop a removal. 300 s is k0sctl's limit. */
+/** By default a failed drain does not stop a removal, as in mkectl. The timeout of 300 s is k0sctl's. */
 const drain = object({
     enabled: { shape: bool, fallback: true },
     timeout: { shape: seconds, fallback: 300 },
@@ -76,8 +76,8 @@ const count = number({
     integer: true,
     expected: 'a whole number of at least 1, or a percentage such as "25%"',
 });
-const part = pattern(/^([1-9][0-9]?|100)%$/, 'a percentage from "1%" to "100%"');
-export const maxUnavailable = numberOrText(count, part);
+const percentage = pattern(/^([1-9][0-9]?|100)%$/, 'a percentage from "1%" to "100%"');
+export const maxUnavailable = numberOrText(count, percentage);
 const pool = object({
     name: { shape: text(), required: "is required: nodes with the same pool name form one pool" },
     maxUnavailable: { shape: maxUnavailable, fallback: 1 },
@@ -107,8 +107,8 @@ const maintenance = object({
         required: 'is required: "always", "if-required" or "never"',
     },
     verify: commands,
-    timeout: { shape: someSeconds, fallback: 1800 },
-    rebootTimeout: { shape: someSeconds, fallback: 900 },
+    timeout: { shape: positiveSeconds, fallback: 1800 },
+    rebootTimeout: { shape: positiveSeconds, fallback: 900 },
 });
 
 const backup = object({
@@ -135,31 +135,31 @@ const mke = object({
 });
 
 /**
- * Several times what was observed with k0s 1.36.3, and enough for what the cluster does by itself: a dead member was
- * removed by its leader after 296 s, hence 360 s for `leave`. 10 min for the API are MKE 4's.
+ * The defaults are several times the durations observed with k0s 1.36.3, and allow for the cluster's own recovery. For
+ * example, the leader took 296 s to remove a dead member, so `leave` is 360 s. `api` matches MKE 4's 10 minutes.
  */
 const timeouts = object(
     {
-        connect: { shape: someSeconds, fallback: 300 },
+        connect: { shape: positiveSeconds, fallback: 300 },
         lock: { shape: seconds, fallback: 600 },
-        binary: { shape: someSeconds, fallback: 600 },
-        etcdJoin: { shape: someSeconds, fallback: 300 },
-        ready: { shape: someSeconds, fallback: 600 },
-        leave: { shape: someSeconds, fallback: 360 },
-        api: { shape: someSeconds, fallback: 600 },
-        stop: { shape: someSeconds, fallback: 120 },
-        reset: { shape: someSeconds, fallback: 300 },
-        backup: { shape: someSeconds, fallback: 600 },
-        addons: { shape: someSeconds, fallback: 900 },
-        hook: { shape: someSeconds, fallback: 300 },
-        files: { shape: someSeconds, fallback: 3600 },
+        binary: { shape: positiveSeconds, fallback: 600 },
+        etcdJoin: { shape: positiveSeconds, fallback: 300 },
+        ready: { shape: positiveSeconds, fallback: 600 },
+        leave: { shape: positiveSeconds, fallback: 360 },
+        api: { shape: positiveSeconds, fallback: 600 },
+        stop: { shape: positiveSeconds, fallback: 120 },
+        reset: { shape: positiveSeconds, fallback: 300 },
+        backup: { shape: positiveSeconds, fallback: 600 },
+        addons: { shape: positiveSeconds, fallback: 900 },
+        hook: { shape: positiveSeconds, fallback: 300 },
+        files: { shape: positiveSeconds, fallback: 3600 },
     },
     { drain: "is not supported here; use drain.timeout" },
 );
 
 /**
- * k0s's own minimum for a controller; the kernel and firmware keep some of the memory for themselves. Clocks as k0sctl has it:
- * certificates, tokens and etcd suffer from more.
+ * The defaults are k0s's minimum for a controller, less the memory that the kernel and firmware reserve. The clock skew
+ * limit is k0sctl's: a larger skew causes problems for certificates, tokens and etcd.
  */
 const preflight = object({
     os: { shape: bool, fallback: true },
@@ -178,12 +178,12 @@ const preflight = object({
 });
 
 /**
- * What a change of an input does. `replace`: another node takes the place of this one. `update`: the running node is
- * brought in line. `store`: nothing is contacted, the new value is kept for the next operation.
+ * The effect of changing an input. `replace`: the node is replaced. `update`: the change is applied to the running
+ * node. `store`: the value is saved for later operations, and no host is contacted.
  */
 export type Effect = "replace" | "update" | "store";
 
-/** A top-level input: all that is known of it, but for its type in `model/inputs.ts` and its words in `sdk/args.ts`. */
+/** The definition of a top-level input. Its type is in `model/inputs.ts`, and its documentation in `sdk/args.ts`. */
 export interface Input extends Field {
     readonly effect: Effect;
 }
@@ -232,11 +232,11 @@ const controllersOnly: Inputs = {
     backup: { effect: "store", shape: backup, fallback: {} },
     onLastController: { effect: "store", shape: oneOf("fail", "reset"), fallback: "fail" },
     allowStrandedWorkers: { effect: "store", shape: bool, fallback: false },
-    // They are restarted one at a time in any case.
+    // Controllers need no pool, because they always restart one at a time.
     pool: { effect: "update", shape: none },
 };
 
-/** Workers have these too, each with the one value that means nothing, so that both kinds have the same inputs. */
+/** Controller inputs that a worker accepts only with a fixed value, so that both kinds of node share one input type. */
 const fixedForWorkers: Inputs = {
     role: { effect: "replace", shape: only("worker"), fallback: "worker" },
     backup: { effect: "store", shape: onlyDefault(backup), fallback: {} },

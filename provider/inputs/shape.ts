@@ -2,8 +2,8 @@ import { defined } from "../basics/defined";
 import { holds, isBag, isMissing, UNKNOWN } from "../model/bag";
 
 /**
- * Shapes of plain values: they report what is wrong with a property path, fill defaults in, and let values that Pulumi
- * does not know yet pass untouched at any depth. Received values appear in a report only where they cannot be secret.
+ * Composable validators ("shapes") for plain values. A shape reports errors with their property path, applies defaults,
+ * and passes Pulumi's unknown values through at any depth. Errors quote a value only if it cannot be secret.
  */
 
 export interface Problem {
@@ -14,35 +14,35 @@ export interface Problem {
 
 export type Report = (property: string, reason: string) => void;
 
-/** For values that were checked before: only defaults are filled in, and no time goes into what nobody hears. */
+/** Discards errors, for values that are already validated. Shapes then skip costly checks and only apply defaults. */
 export const silent: Report = () => undefined;
 
-/** Looks at a value that is present and known; answers it with defaults filled in. */
+/** Validates a value that is present and known, and returns it with defaults applied. `at` is its property path. */
 export interface Shape {
     (value: unknown, at: string, report: Report): unknown;
-    /** What editors are told of it, as JSON Schema has it; it lets more pass than the shape. Absent: anything. */
+    /** JSON Schema for editors, which may be more permissive than the validator. If absent, any value matches. */
     readonly schema?: JsonSchema;
 }
 
 /** A part of a JSON Schema, draft 7. */
 export type JsonSchema = Readonly<Record<string, unknown>>;
 
-/** The shape, with a schema beside it. */
+/** Attaches a JSON Schema to a shape. */
 export function described(schema: JsonSchema, shape: Shape): Shape {
     return Object.assign(shape, { schema });
 }
 
 export interface Field {
     readonly shape: Shape;
-    /** Filled in where the value is missing; it goes through the shape itself. */
+    /** The default for a missing value. It passes through `shape` too, so `{}` yields the defaults of nested fields. */
     readonly fallback?: unknown;
-    /** What to say when the value is missing; absent = the field may be missing. */
+    /** The error message for a missing value. Absent if the field is optional. */
     readonly required?: string;
 }
 
 export type Fields = Readonly<Record<string, Field>>;
 
-/** A string; `rule` answers what is wrong with it, or undefined. */
+/** A string. `rule` returns an error message, or undefined if the string is valid. */
 export function text(rule: (value: string) => string | undefined = notEmpty): Shape {
     return described({ type: "string" }, (value, at, report) => {
         if (report === silent) return value;
@@ -64,7 +64,7 @@ export function number(limits: { min: number; max?: number; integer?: boolean; e
     return described(schema, (value, at, report) => {
         if (typeof value !== "number") report(at, `must be a number, got ${kindOf(value)}`);
         else if (!isWithin(value, limits)) report(at, `must be ${limits.expected}, got ${value}`);
-        // State has no -0, from which it would differ for ever.
+        // The state stores -0 as 0, so -0 would cause a permanent diff.
         return Object.is(value, -0) ? 0 : value;
     });
 }
@@ -95,48 +95,51 @@ export function list(item: Shape): Shape {
             report(at, `must be a list, got ${kindOf(value)}`);
             return value;
         }
-        // An entry cannot be left out, and Pulumi cannot pass undefined on in a list.
+        // Undefined becomes null, because Pulumi cannot serialise it in a list and entries must not be dropped.
         return value.map((entry: unknown, i) =>
             entry === UNKNOWN ? entry : item(entry ?? null, `${at}[${i}]`, report),
         );
     });
 }
 
-/** A map whose keys belong to the user; `rule` answers what is wrong with a key, or undefined. */
+/** A map with user-defined keys. `rule` returns an error message for an invalid key, or undefined. */
 export function map(item: Shape, rule: (key: string) => string | undefined): Shape {
     return described({ type: "object", additionalProperties: schemaOf(item) }, (value, at, report) => {
         if (!isBag(value)) {
             report(at, `must be a map, got ${kindOf(value)}`);
             return value;
         }
-        const made = Object.entries(value).map(([key, entry]) => {
+        const result = Object.entries(value).map(([key, entry]) => {
             const reason = report === silent ? undefined : rule(key);
             if (reason !== undefined) report(at, reason);
-            return [key, shaped({ shape: item }, entry, `${at}[${quote(key)}]`, report)] as const;
+            return [key, validateField({ shape: item }, entry, `${at}[${quote(key)}]`, report)] as const;
         });
-        return Object.fromEntries(made.filter(([, entry]) => entry !== undefined));
+        return Object.fromEntries(result.filter(([, entry]) => entry !== undefined));
     });
 }
 
-/** Anything a JSON document can hold, as it comes back from one: what state cannot keep would differ from it for ever. */
+/**
+ * Any JSON value. It is normalised through JSON, because a value that the state cannot store would cause a permanent
+ * diff.
+ */
 export const anything: Shape = (value, at, report) => {
-    if (report === silent || !holds(value, isOtherInJson)) return value;
-    if (holds(value, isOddNumber)) report(at, "must contain only finite numbers");
+    if (report === silent || !holds(value, changesInJson)) return value;
+    if (holds(value, isNonFinite)) report(at, "must contain only finite numbers");
     return JSON.parse(JSON.stringify(value)) as unknown;
 };
 
-/** Text, truth, most numbers and plain objects come back from JSON as they are. */
-function isOtherInJson(value: unknown): boolean {
-    if (typeof value === "number") return isOddNumber(value) || Object.is(value, -0);
+/** True for values that a JSON round trip changes, such as NaN, -0, undefined and class instances. */
+function changesInJson(value: unknown): boolean {
+    if (typeof value === "number") return isNonFinite(value) || Object.is(value, -0);
     if (typeof value !== "object") return typeof value !== "string" && typeof value !== "boolean";
     return value !== null && !Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype;
 }
 
-function isOddNumber(value: unknown): boolean {
+function isNonFinite(value: unknown): boolean {
     return typeof value === "number" && !Number.isFinite(value);
 }
 
-/** An object of exactly these fields. `hints` explains fields that people try although they are not there. */
+/** An object with only these fields. `hints` has specific error messages for common wrong field names. */
 export function object(fields: Fields, hints: Readonly<Record<string, string>> = {}): Shape {
     const entries = Object.entries(fields);
     const hintFor = (key: string): string | undefined => (Object.hasOwn(hints, key) ? hints[key] : undefined);
@@ -150,12 +153,12 @@ export function object(fields: Fields, hints: Readonly<Record<string, string>> =
                 report(join(at, key), hintFor(key) ?? notAnInput(key, Object.keys(fields)));
             }
         }
-        const made: Record<string, unknown> = {};
+        const result: Record<string, unknown> = {};
         for (const [key, field] of entries) {
-            const entry = shaped(field, value[key], join(at, key), report);
-            if (entry !== undefined) made[key] = entry;
+            const entry = validateField(field, value[key], join(at, key), report);
+            if (entry !== undefined) result[key] = entry;
         }
-        return made;
+        return result;
     });
 }
 
@@ -174,7 +177,7 @@ function schemaOf({ schema = {} }: Shape): JsonSchema {
     return schema;
 }
 
-function shaped(field: Field, value: unknown, at: string, report: Report): unknown {
+function validateField(field: Field, value: unknown, at: string, report: Report): unknown {
     if (value === UNKNOWN) return value;
     if (!isMissing(value)) return field.shape(value, at, report);
     if (field.fallback !== undefined) return field.shape(field.fallback, at, report);
@@ -194,12 +197,13 @@ function notEmpty(value: string): string | undefined {
 }
 
 function notAnInput(key: string, known: readonly string[]): string {
-    const close = known.find((name) => distance(name.toLowerCase(), key.toLowerCase()) <= 2) ?? holding(key, known);
+    const close =
+        known.find((name) => distance(name.toLowerCase(), key.toLowerCase()) <= 2) ?? findBySubstring(key, known);
     return `is not an input${close === undefined ? "" : `; did you mean ${close}?`}`;
 }
 
-/** `url` for downloadUrl: the word is part of a name, or a name part of it. */
-function holding(key: string, known: readonly string[]): string | undefined {
+/** Finds a known name that contains the key or is contained in it, such as `downloadUrl` for `url`. */
+function findBySubstring(key: string, known: readonly string[]): string | undefined {
     const word = key.toLowerCase();
     return known.find((name) => {
         const other = name.toLowerCase();
@@ -207,7 +211,7 @@ function holding(key: string, known: readonly string[]): string | undefined {
     });
 }
 
-/** Levenshtein's; both words are short. */
+/** Levenshtein distance. Field names are short, so quadratic time is fine. */
 function distance(a: string, b: string): number {
     let row = Array.from({ length: b.length + 1 }, (_, i) => i);
     for (let i = 1; i <= a.length; i++) {
@@ -221,7 +225,7 @@ function distance(a: string, b: string): number {
     return row[b.length] ?? 0;
 }
 
-/** A received value, unless it is long or looks as if a login or a key were in it. */
+/** Quotes a value for an error message. A string that is long or may contain credentials is described by its length. */
 export function quote(value: unknown): string {
     if (typeof value !== "string") return kindOf(value);
     return value.length > 64 || /[@\s]/.test(value) ? `a string of ${value.length} characters` : JSON.stringify(value);

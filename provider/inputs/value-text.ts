@@ -1,4 +1,7 @@
-/** Rules for single values of any kind. Each answers what is wrong, or undefined, and never repeats what may be a secret. */
+/**
+ * Validators for miscellaneous string inputs. Each returns an error message, or undefined if the value is valid. No
+ * message quotes a value that may be secret.
+ */
 import { quote } from "./shape";
 
 /** mkectl's minimum (observed.md 13). */

@@ -6,13 +6,13 @@ interface Addressed {
     readonly addresses: readonly string[];
 }
 
-/** As k0s accepts it in a certificate, with underscores. */
+/** A DNS name that k0s accepts in a certificate. Underscores are allowed. */
 export const DNS_NAME = /^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/;
 
 /** fe80::/10 */
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 
-/** One spelling for an address: lower case, IPv6 compressed without brackets or zone, names without a last dot. */
+/** The canonical form for comparisons: lower case, IPv6 compressed without brackets or zone, and no trailing dot. */
 export function normalAddress(address: string): string {
     const bare = address
         .trim()
@@ -27,12 +27,12 @@ export function normalAddress(address: string): string {
     }
 }
 
-/** As it stands in a URL, or in front of a colon: `10.0.0.1`, `[fd00::1]`. */
+/** Brackets an IPv6 address for use in a URL or before a colon: `10.0.0.1`, `[fd00::1]`. */
 export function urlHost(host: string): string {
     return host.includes(":") ? `[${host}]` : host;
 }
 
-/** As URLs and people write it: `10.0.0.1:6443`, `[fd00::1]:6443`. */
+/** For example `10.0.0.1:6443` or `[fd00::1]:6443`. */
 export function withPort({ host, port }: { readonly host: string; readonly port: number }): string {
     return `${urlHost(host)}:${port}`;
 }
@@ -49,8 +49,8 @@ export function shareAddress(some: readonly string[], others: readonly string[])
 }
 
 /**
- * Every address a host is known by: those of its interfaces and the one it was reached at. Without link-local ones, which tell
- * machines apart on one link only: Calico gives the same, fe80::ecee:eeff:feee:eeee, to interfaces of every machine.
+ * The addresses of a host's interfaces, and the address it was reached at. IPv6 link-local addresses are omitted
+ * because they are not unique: Calico assigns fe80::ecee:eeff:feee:eeee on every machine.
  */
 export function addressesOf(host: Addressed): string[] {
     return [...new Set([...withoutLinkLocal(host.addresses), normalAddress(host.address)])];

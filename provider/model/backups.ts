@@ -2,11 +2,14 @@ import type { Readable } from "node:stream";
 import type { Deadline } from "../basics/deadline";
 import type { BackupInputs } from "./inputs";
 
-/** What a run remembers of its backups of one cluster. */
+/** The backups of one cluster that the current Pulumi run has taken. */
 export interface RunBackups {
-    /** The first archive that the run left on a controller. Pruning spares it, and removals copy it to their helper. */
+    /**
+     * The first archive that this run stored on a controller. It is never pruned during the run, and each controller
+     * removal copies it to a remaining controller.
+     */
     first?: HostedArchive | undefined;
-    /** The latest backup, if it followed a membership change. */
+    /** The latest backup, if it was taken after an etcd membership change. The next change may reuse it. */
     reusable?: ReusableBackup | undefined;
 }
 
@@ -39,6 +42,6 @@ export interface BackupContext {
 
 export interface ReusableBackup extends BackupContext {
     readonly archive: StoredArchive;
-    /** It followed the first controller's join, so this run created the cluster. */
+    /** The backup was taken right after the first controller joined, so this run created the cluster. */
     readonly isOfNewCluster: boolean;
 }

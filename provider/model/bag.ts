@@ -1,4 +1,4 @@
-/** The bags of plain values that Pulumi hands over and takes back. */
+/** Utilities for property bags: the untyped objects in which Pulumi passes inputs and outputs. */
 
 /** What Pulumi sends for a value it does not know yet (`pulumi.runtime.unknownValue`). */
 export const UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9";
@@ -14,7 +14,7 @@ export function bagOf(value: unknown): Bag {
     return isBag(value) ? value : {};
 }
 
-/** `String` calls what an object has as `toString`, and fails where that is no function. */
+/** Like `String`, but objects become JSON. `String` would throw on user input such as `{ toString: 1 }`. */
 export function textOf(value: unknown): string {
     return typeof value === "object" && value !== null ? JSON.stringify(value) : String(value);
 }
@@ -23,13 +23,13 @@ export function isMissing(value: unknown): value is undefined | null {
     return value === undefined || value === null;
 }
 
-/** True where the value, or anything inside it, is not known yet. */
+/** Whether the value, or anything inside it, is unknown in a preview. */
 export function holdsUnknown(value: unknown): boolean {
     return holds(value, (inner) => inner === UNKNOWN);
 }
 
-export function holds(value: unknown, isSuch: (inner: unknown) => boolean): boolean {
-    if (isSuch(value)) return true;
+export function holds(value: unknown, predicate: (inner: unknown) => boolean): boolean {
+    if (predicate(value)) return true;
     if (typeof value !== "object" || value === null) return false;
-    return Object.values(value).some((inner) => holds(inner, isSuch));
+    return Object.values(value).some((inner) => holds(inner, predicate));
 }

@@ -1,18 +1,24 @@
 import type { HostFacts, HostMarker } from "./host";
 
-/** ID of a bootstrap resource that issued no ticket, because the cluster existed already. */
+/**
+ * A stack may create a cluster only once. Its permission is a "ticket": the random ID of its Bootstrap resource. That
+ * resource gets this ID instead if the cluster already existed.
+ */
 export const NO_TICKET = "existing-cluster";
 
-/** The `clusterId` in the marker of a first controller whose cluster does not exist yet. */
+/** The `clusterId` in the first controller's marker file (`/etc/pulumi-mke/node.json`) until its cluster exists. */
 export const NO_CLUSTER_YET = "";
 
-/** What a node of an `MkeControlPlane` with `bootstrap` knows about the component's bootstrap resource. */
+/** The ID and URN of the Bootstrap resource, as passed to the nodes of an `MkeControlPlane` with `bootstrap`. */
 export interface Ticket {
     readonly id: string;
     readonly urn: string;
 }
 
-/** The host's copy of an unspent ticket: a marker that names no cluster. A cloned disk has another machine ID, so no ticket. */
+/**
+ * Returns the host's marker if it shows an unfinished bootstrap, that is, if it names no cluster yet. A marker on a
+ * cloned disk does not count, because the machine ID differs.
+ */
 export function ticketOn({ marker, machineId }: HostFacts): HostMarker | undefined {
     return marker?.clusterId === NO_CLUSTER_YET && marker.machineId === machineId ? marker : undefined;
 }

@@ -1,11 +1,18 @@
-/** In a cascade, the engine deletes a node ahead of a machine that is deleted first, before the program has declared that node (safety.md 32). */
+/**
+ * A "cascade": when a VM is replaced with `deleteBeforeReplace`, Pulumi first deletes the node that depends on it,
+ * before the program has declared that node again. Replacing many VMs this way could remove too many nodes at once
+ * (safety.md 32).
+ */
 import { counted } from "../basics/text";
 import type { NodeKind } from "./inputs";
 
-/** The hidden input that holds the `CascadeLimit`. The stored inputs are all that a cascade shows to the provider. */
+/**
+ * The hidden input that holds the `CascadeLimit`. It is stored because the provider sees only stored inputs in a
+ * cascade.
+ */
 export const STORED_LIMIT = "__cascadeLimit";
 
-/** Of a component that does not create its machines, and so cannot make them take turns. */
+/** Set by a component that does not create its own machines, and so cannot order their replacement. */
 export interface CascadeLimit {
     /** How many controllers of the cluster, or workers of the pool, must stay. */
     readonly minimum: number;

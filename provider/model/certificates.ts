@@ -9,7 +9,7 @@ export interface CertificateFacts {
 
 /** A certificate is absent if its file is missing or cannot be parsed. */
 export interface ControllerCertificates {
-    /** The API server's. k0s issues the controller's other certificates with it. */
+    /** The API server's certificate. k0s issues the controller's other certificates at the same time. */
     readonly server: CertificateFacts;
     readonly ca?: CertificateFacts;
     readonly etcdCa?: CertificateFacts;

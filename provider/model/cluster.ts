@@ -1,8 +1,11 @@
 import type { UpgradeRecord } from "./upgrade";
 
-/** What one look at a cluster through one of its controllers found. */
+/** A snapshot of a cluster's etcd and Kubernetes state, read through one of its controllers. */
 export interface ClusterFacts {
-    /** The controller that was asked. Never the target of the operation, except for the last controller. */
+    /**
+     * The "helper": the controller that was queried. It is never the node being changed, unless that is the last
+     * controller.
+     */
     readonly helper: HelperFacts;
     readonly members: readonly Member[];
     /** undefined while there is no leader. */
@@ -16,13 +19,15 @@ export interface ClusterFacts {
     readonly nodes: readonly NodeObject[];
     /** When each kubelet last renewed its Lease, by the name of its Node, milliseconds since 1970. */
     readonly heartbeats: Readonly<Record<string, number>>;
-    /** The API server's clock when it answered for the Nodes, milliseconds since 1970: what their ages are measured against. */
+    /** The API server's time when it listed the Nodes, in milliseconds since 1970. Ages are measured against it. */
     readonly now: number;
     /** True when the `MkeConfig` CRD exists. */
     readonly mke: boolean;
     /** Set while controllers run different versions because pulumi-mke is upgrading them. */
     readonly upgrade?: UpgradeRecord;
-    /** Addresses that the helper finds for the names by which workers reach the API; absent: it finds none. */
+    /**
+     * The host names that workers use for the API, as resolved on the helper. A name that does not resolve is absent.
+     */
     readonly resolved?: Readonly<Record<string, readonly string[]>>;
     /** Read from the workers themselves, by Node name. Overrides the Node's annotation. */
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
@@ -43,7 +48,7 @@ export interface WorkerServer {
 
 export interface HelperFacts {
     readonly address: string;
-    /** Of all interfaces, loopback left out. */
+    /** The addresses of all interfaces except loopback. */
     readonly addresses: readonly string[];
     readonly machineId: string;
     readonly nodeName: string;
@@ -56,11 +61,11 @@ export interface HelperFacts {
     readonly etcdClusterId: bigint;
     readonly k0sVersion: string;
     readonly dataDir: string;
-    /** The program its service runs. */
+    /** Path of the binary that the k0s service runs. */
     readonly k0sPath: string;
-    /** The service's arguments, without the program. */
+    /** The service's arguments, without the binary. */
     readonly args?: readonly string[];
-    /** Go's name, as in HostFacts. */
+    /** A GOARCH value, such as `amd64`. */
     readonly arch: string;
 }
 
@@ -72,7 +77,7 @@ export interface Member {
     /** Host part of each peer URL. */
     readonly peerHosts: readonly string[];
     readonly learner: boolean;
-    /** Proven through that controller's own API server (safety.md 9); `unknown` where nobody asked. */
+    /** Checked through the API server on the member's own controller (safety.md 9); `unknown` if it was not checked. */
     readonly health: MemberHealth;
 }
 
@@ -87,7 +92,7 @@ export interface EtcdMemberObject {
     readonly peerAddress: string | undefined;
     readonly joined: "True" | "False" | "Unknown" | undefined;
     readonly message: string;
-    /** Name of the Lease that its k0s holds in `kube-node-lease`; undefined: an older k0s, which does not say. */
+    /** Name of the Lease that the controller's k0s holds in `kube-node-lease`. Older k0s versions do not report it. */
     readonly lease: string | undefined;
     readonly annotations: Readonly<Record<string, string>>;
 }
@@ -103,7 +108,7 @@ export interface NodeObject {
     readonly name: string;
     readonly uid: string;
     readonly ready: boolean;
-    /** When Ready last changed, milliseconds since 1970; 0 where unknown. */
+    /** When the Ready condition last changed, in milliseconds since 1970; 0 if unknown. */
     readonly readySince: number;
     /** When the Node registered, in milliseconds since 1970. */
     readonly createdAt?: number;
@@ -121,7 +126,7 @@ export interface NodeObject {
     readonly addresses: readonly string[];
     /** `status.nodeInfo.machineID`: ties a Node to a machine. */
     readonly machineId: string;
-    /** undefined where it has not said. */
+    /** Undefined if the kubelet has not reported its port. */
     readonly kubeletPort: number | undefined;
     readonly kubeletVersion?: string;
     readonly labels: Readonly<Record<string, string>>;
@@ -130,7 +135,7 @@ export interface NodeObject {
     readonly resourceVersion: string;
 }
 
-/** As the API has it. Key and effect together are its identity. */
+/** A taint is identified by its key and effect. */
 export interface NodeTaint {
     readonly key: string;
     readonly value?: string;
@@ -142,7 +147,7 @@ export function memberIdFromHex(hex: string): bigint {
     return BigInt(`0x${hex}`);
 }
 
-/** The same of a text that nobody has checked; undefined: it is no number of 64 bits in hexadecimal. */
+/** Parses an untrusted member ID. Returns undefined unless it is a 64-bit hexadecimal number. */
 export function memberIdIn(text: unknown): bigint | undefined {
     return typeof text === "string" && /^[0-9a-f]{1,16}$/i.test(text) ? memberIdFromHex(text) : undefined;
 }

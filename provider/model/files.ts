@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { HostFile } from "./inputs";
 
-/** SHA-256 of what the file is to hold, hexadecimal; undefined: nobody has read its source yet. */
+/** Hexadecimal SHA-256 of the file's desired content. Undefined if its `source` has not been hashed yet. */
 export function wantedSum({ content, sha256 }: HostFile): string | undefined {
     return content === undefined ? sha256 : createHash("sha256").update(content).digest("hex");
 }

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 
-/** `k0s install` writes the long names (k0s 1.36.3, its source). */
+/** `k0s install` expands short flags when it writes the service (k0s 1.36.3). */
 const LONG_NAMES: Readonly<Record<string, string>> = { "-d": "--debug", "-v": "--verbose", "-l": "--logging" };
 
-/** The same flags, each with its value; `--flag` and `--flag=true` are one flag. Their order counts: some may be given twice. */
+/**
+ * Rewrites each flag as `--name=value`, so `--debug` becomes `--debug=true`. Keeps the order, because flags may repeat.
+ */
 export function normalFlags(flags: readonly string[]): string[] {
     return flags.map((flag) => {
         const { name, value } = splitFlag(flag);
@@ -11,13 +13,13 @@ export function normalFlags(flags: readonly string[]): string[] {
     });
 }
 
-/** True where both name the same flags: the order counts only among flags of one name. */
+/** Whether both lists are equivalent. Order matters only among repetitions of the same flag. */
 export function sameFlags(before: readonly string[], after: readonly string[]): boolean {
     const names = new Set([...namesIn(before), ...namesIn(after)]);
     return [...names].every((name) => isDeepStrictEqual(valuesOf(before, name), valuesOf(after, name)));
 }
 
-/** `--name=value`, or `--name` alone, which is true. */
+/** Splits `--name=value`. A bare `--name` has the value "true". */
 export function splitFlag(flag: string): { readonly name: string; readonly value: string } {
     const [, given = flag, value = "true"] = /^(-[^=]*)(?:=([\s\S]*))?$/.exec(flag) ?? [];
     return { name: LONG_NAMES[given] ?? given, value };
@@ -41,8 +43,8 @@ export function flagValue(args: readonly string[], ...names: string[]): string |
 }
 
 /**
- * Addresses that the program names for the node, the primary one first: `privateAddress`, else the kubelet's `--node-ip` among
- * flags of k0s. Two are one of each family.
+ * The node's configured IP addresses: `privateAddress`, or else the kubelet's `--node-ip` in `installFlags`. A
+ * dual-stack node has two, with the primary address first.
  */
 export function nodeIps(inputs: {
     readonly privateAddress?: string;

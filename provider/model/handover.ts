@@ -3,7 +3,7 @@ import type { Role } from "./inputs";
 import type { DepartingNode } from "./intent";
 import type { DeclaredNode, Failure } from "./manifest";
 
-/** A stored node that the engine deletes, and the current program. */
+/** The context of a `delete`: the node as stored in the state, and what the current program declares. */
 export interface DeleteInRun {
     readonly node: DepartingNode & { readonly role: Role; readonly clusterId?: string | undefined };
     /** The controllers in its stored inputs. */
@@ -12,7 +12,7 @@ export interface DeleteInRun {
     readonly failures: readonly Failure[];
     /** The declared resource that replaces the node. */
     readonly successor: DeclaredNode | undefined;
-    /** The delete precedes the create of the node's own successor. */
+    /** Pulumi deletes this node before it creates the replacement (`deleteBeforeReplace`). */
     readonly isDeletedFirst: boolean;
     readonly cascade?: Cascade | undefined;
     /** The declared component that the node belonged to. */
@@ -22,7 +22,7 @@ export interface DeleteInRun {
 /** A declared node that may take over from one that leaves. */
 export type Successor = Pick<DeclaredNode, "owner" | "formerOwner" | "host" | "machineId" | "startupTaints">;
 
-/** What the program expects to become of a removed node's applications (safety.md 38). */
+/** Which nodes, if any, take over the workloads of a node that is being removed (safety.md 38). */
 export interface Handover {
     /**
      * - `replacement`: new nodes have joined to take over.
@@ -33,7 +33,7 @@ export interface Handover {
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
     /** The node works, so its removal can still be undone. A broken node may always leave. */
     readonly isServing: boolean;
-    /** Unless the list is empty, one of them must pass every check that the node passes. */
+    /** Unless the list is empty, one of these nodes must pass every health check that the leaving node passes. */
     readonly successors: readonly Successor[];
     /** The successor of a delete-first replacement. `keepsVolumes`: it has the same machine and the same Node name. */
     readonly rejoins?: { readonly owner: string; readonly keepsVolumes: boolean };
@@ -43,5 +43,8 @@ export interface Handover {
     readonly continuesOnFailure: boolean;
 }
 
-/** Prefix of the annotations on a Node that the program has dropped. Each names a resource that has joined since then. */
+/**
+ * Prefix of annotations on a Node that is no longer in the program. Each names a resource that has joined since, and
+ * may take over the Node's workloads.
+ */
 export const SUCCESSOR_ANNOTATION = "pulumi-mke/successor-";

@@ -1,4 +1,7 @@
-/** What works on a node, as named checks (safety.md 36). The names are stored in host markers and annotations. */
+/**
+ * The names of a node's health checks (safety.md 36). They are stored on hosts and in annotations. The "probe pod" is a
+ * short-lived pod that pulumi-mke starts on the Node to test it.
+ */
 import { shellWord } from "../basics/shell";
 import { bagOf, isBag } from "./bag";
 

@@ -7,26 +7,26 @@ import type { NodeKind } from "./inputs";
 import type { MaintenanceRecord } from "./maintenance";
 import type { PodNetwork } from "./pod-network";
 
-/** Whose an etcd database is, whoever is asked. Both never change in the life of a member. */
+/** The member and cluster that an etcd database belongs to. Neither ID changes during a member's lifetime. */
 export interface EtcdIds {
     readonly memberId: bigint;
-    /** Another one after a restore. */
+    /** A restore creates a new etcd cluster ID. */
     readonly clusterId: bigint;
 }
 
-/** A file that our marker notes, as it is on the host now. */
+/** The current state of a file that pulumi-mke wrote to the host for the `files` input. */
 export interface FileOnHost {
-    /** SHA-256, hexadecimal; `changed` where the size tells it already. */
+    /** Hexadecimal SHA-256, or `changed` if the size already shows that the file differs. */
     readonly sum: string;
     readonly mode: number;
-    /** Its name and its number. */
+    /** The user's name and numeric ID. */
     readonly owner: readonly string[];
     readonly group: readonly string[];
 }
 
-/** What one look at a host found. Made by the host probe (`adapters/host/scripts/probe.sh`), read by the pure decisions. */
+/** A snapshot of a host, collected by `adapters/host/scripts/probe.sh`. It is the input of the planning functions. */
 export interface HostFacts {
-    /** The address it was reached at: the `host` input, not something the host says. */
+    /** The address that the host was reached at, from the `host` input. */
     readonly address: string;
     readonly machineId: string;
     /** The kernel's ID of the current boot. */
@@ -34,7 +34,7 @@ export interface HostFacts {
     /** cloud-init has not finished, so the host name and the mounts may still change. */
     readonly runsCloudInit?: true;
     readonly hasCloudInitFailed?: true;
-    /** Fingerprint of the SSH key that it showed, `SHA256:…`. */
+    /** Fingerprint of the SSH host key, `SHA256:…`. */
     readonly hostKey?: string;
     /** The kernel's host name, as it is (case kept). k0s lower-cases it for Node and EtcdMember names. */
     readonly hostName: string;
@@ -46,14 +46,14 @@ export interface HostFacts {
         readonly versionId: string;
         readonly name: string;
     };
-    /** Go's names: `amd64`, `arm64`, `arm`. */
+    /** A GOARCH value: `amd64`, `arm64` or `arm`. */
     readonly arch: string;
     readonly cpus: number;
     readonly memoryMiB: number;
     readonly cgroupVersion: 1 | 2 | undefined;
     /** Free space where the data directory is or will be. */
     readonly diskFreeMiB: number;
-    /** The host's clock when it answered, seconds since 1970. */
+    /** The host's time during the probe, in seconds since 1970. */
     readonly clock: number;
     readonly selinux: "enforcing" | "permissive" | "disabled";
     /** Set if SELinux is enabled and `semanage` or `restorecon` is not installed. */
@@ -70,14 +70,12 @@ export interface HostFacts {
     /** Mount points at or below the data directory and the kubelet root, outermost first. */
     readonly mounts: readonly string[];
     readonly tokenFile: "absent" | "blank" | "token";
-    /** Server in `kubelet.conf`, e.g. `https://10.0.0.1:6443`; undefined where there is none. */
+    /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */
     readonly apiServer: string | undefined;
     readonly marker: HostMarker | undefined;
-    /** SHA-256 of the variables that its service has from us; absent: none are in force. */
+    /** SHA-256 of the environment file that pulumi-mke gave the k0s service. Absent if none is in effect. */
     readonly environment?: string;
-    /**
-     * The files that our marker notes, as they are now, by path. One that is not there is not in it.
-     */
+    /** The current state of the files in `marker.files`, by path. Missing files are omitted. */
     readonly files?: Readonly<Record<string, FileOnHost>>;
     /** Absent unless kube-router is the host's CNI. */
     readonly podNetwork?: PodNetwork;
@@ -87,7 +85,7 @@ export interface HostFacts {
 
 export interface K0sBinary {
     readonly path: string;
-    /** `v1.36.3+k0s.2`; undefined where the program could not say. */
+    /** For example `v1.36.3+k0s.2`. Undefined if the binary did not report a version. */
     readonly version: string | undefined;
 }
 
@@ -102,7 +100,7 @@ export interface UnitFacts {
     readonly args: readonly string[];
 }
 
-/** The status socket's answer. `silent`: no socket or no answer in time. */
+/** The response of k0s's status socket. `silent`: the socket does not exist or did not respond in time. */
 export type K0sStatus =
     | { readonly state: "silent"; readonly reason: string }
     | {
@@ -119,42 +117,45 @@ export type K0sStatus =
 export interface CaFacts {
     /** `sha256:<hex>` of the public key (SPKI) of `<data-dir>/pki/ca.crt`. */
     readonly pki: string | undefined;
-    /** The same of the CA inside `<data-dir>/kubelet.conf` (or `/run/k0s/kubelet/ca.crt`). */
+    /** The fingerprint of the CA in `<data-dir>/kubelet.conf` (or `/run/k0s/kubelet/ca.crt`), in the same format. */
     readonly kubelet: string | undefined;
-    /** True where a CA file exists but cannot be read as a certificate. */
+    /** A CA file exists but cannot be parsed as a certificate. */
     readonly unreadable: boolean;
 }
 
 export interface DataFacts {
     /** The data directory that was probed: the input `dataDir`, or the discovered one. */
     readonly dir: string;
-    /** The same of the input `kubeletRootDir`; absent: below the data directory. */
+    /** The kubelet root directory that was probed. Absent if it is the default, inside the data directory. */
     readonly kubeletRoot?: string;
     readonly exists: boolean;
     readonly pki: boolean;
     /** `<data-dir>/etcd/member/snap/db` exists: k0s will not join (again) but start this member. */
     readonly etcdDatabase: boolean;
     /**
-     * Where its k0s.yaml has etcd keep its data, in place of the above, sorted. Looked for only where that is not there;
-     * undefined: the file is there and cannot be read.
+     * Custom etcd directories (`data-dir`, `wal-dir`) in the host's k0s.yaml, sorted. Read only if `etcdDatabase` is
+     * false. Undefined if k0s.yaml exists but cannot be read.
      */
     readonly etcdDirectories: readonly string[] | undefined;
     /** `<data-dir>/etcd/member` exists. */
     readonly etcdMember: boolean;
-    /** What the database says of itself; absent where there is none, or where it lies in a directory of its own. */
+    /** The IDs in the host's etcd data. Absent if there is no database, or if it is in a custom directory. */
     readonly etcdIds?: EtcdIds;
     readonly kubeletConf: boolean;
-    /** Entries of the data directory that neither k0s nor we put there (`images` and `lost+found` are fine). */
+    /** Entries of the data directory that neither k0s nor pulumi-mke created, except `images` and `lost+found`. */
     readonly foreign: readonly string[];
-    /** The same of a kubelet root directory of its own, as far as kubelet's names go (Kubernetes 1.36). */
+    /** Entries of a separate kubelet root directory that the kubelet is not known to create (as of Kubernetes 1.36). */
     readonly foreignKubelet: readonly string[];
 }
 
-/** Our file on the host, `/etc/pulumi-mke/node.json`, mode 0600. Survives `k0s reset`. */
+/**
+ * The marker file, `/etc/pulumi-mke/node.json` (mode 0600), which records the resource that owns the host and any
+ * unfinished operation. It survives `k0s reset`.
+ */
 export interface HostMarker {
     readonly version: 1;
     readonly owner: string;
-    /** Made by each `create`; not a secret. */
+    /** Generated by each `create`, to distinguish this node from earlier nodes on the host. Not a secret. */
     readonly token: string;
     readonly role: NodeKind;
     readonly nodeName: string;
@@ -162,27 +163,27 @@ export interface HostMarker {
     readonly clusterId: string;
     readonly machineId: string;
     readonly operation?: OperationRecord;
-    /** The program's flags as its service had them when it was last given or found to have them; absent on an adopted node. */
+    /** The `installFlags` that the service had when they were last applied or verified. Absent on an adopted node. */
     readonly flags?: readonly string[];
-    /** SHA-256 of the variables that its service was given with them; absent where it has none from us. */
+    /** SHA-256 of the environment file that was applied with those flags, if any. */
     readonly environment?: string;
     /**
-     * The program's files that we wrote, by path: `<sha256> <size> <time of writing>`, without which every look would have to read
-     * them. Noted before they are written, with 0 for the time.
+     * The files written for the `files` input, by path, as `<sha256> <size> <mtime>`. This saves a probe from hashing
+     * unchanged files. An entry is recorded before its file is written, with an mtime of 0.
      */
     readonly files?: Readonly<Record<string, string>>;
-    /** What we put on the host beside k0s; noted before it is put there. */
+    /** What pulumi-mke created on the host besides k0s. Each item is recorded before it is created. */
     readonly put?: PutOnHost;
     readonly maintenance?: MaintenanceRecord;
-    /** What worked before a change that has not passed its proof yet (safety.md 36). */
+    /** The node's health before a change. Kept until the node passes the same checks again (safety.md 36). */
     readonly baseline?: NodeHealth;
 }
 
-/** To be taken away again when the node is removed (safety.md 15). */
+/** Items that pulumi-mke created on a host, and deletes when it removes the node (safety.md 15). */
 export interface PutOnHost {
-    /** Files that were not there before, wherever they lie. */
+    /** Paths of files that did not exist before. */
     readonly files: readonly string[];
-    /** Directories that were made for them. */
+    /** Directories that were created for those files. */
     readonly directories: readonly string[];
     /** Patterns of SELinux rules that were added. */
     readonly selinux: readonly string[];
@@ -190,10 +191,10 @@ export interface PutOnHost {
     readonly units: readonly string[];
 }
 
-/** What an operation is about, written before its first change (safety.md 11). */
+/** Written before an operation's first change, so that a later run can finish it or roll it back (safety.md 11). */
 export interface OperationRecord {
     readonly id: string;
-    /** `reinstall`: other settings for its k0s; neither host nor member come or go. */
+    /** `reinstall` changes the settings of k0s on an existing node, without any membership change. */
     readonly kind: "add" | "remove" | "rebuild" | "reinstall" | "upgrade";
     readonly owner: string;
     readonly target: string;
@@ -203,13 +204,15 @@ export interface OperationRecord {
     readonly baseline: readonly string[];
     /** Member ID (hex) that is to be removed. */
     readonly removing?: string;
-    /** It is the last controller's removal: the cluster ends with it (safety.md 24). */
+    /** The operation removes the last controller, which destroys the cluster (safety.md 24). */
     readonly endsCluster?: boolean;
-    /** What reinstalls that did not end may have given k0s; in the marker only, which root alone can read. */
+    /**
+     * The settings that interrupted reinstalls may have applied. Stored only in the marker, which only root can read.
+     */
     readonly settings?: readonly NodeSettings[];
-    /** Of a reinstall: k0s has to start with them. */
+    /** For a reinstall: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
-    /** Of an upgrade, in the marker only. Absent in records of older versions. */
+    /** For an upgrade, and stored only in the marker. Absent in records of older releases. */
     readonly origin?: UpgradeOrigin;
 }
 
@@ -220,16 +223,16 @@ export interface UpgradeOrigin {
     readonly executables?: Readonly<Record<string, string>>;
 }
 
-/** Inputs that k0s was given, as far as they may change while the node stays. */
+/** The k0s settings that can change without replacing the node. */
 export interface NodeSettings {
     readonly installFlags: readonly string[];
     readonly taints: readonly string[];
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
-    /** SHA-256 of its variables, which no record holds themselves; absent: none. */
+    /** SHA-256 of the service's environment file, if any. The variables themselves are never recorded. */
     readonly environment?: string;
 }
 
-/** The same of a node in state, which knows the variables. */
+/** The settings of a node in the Pulumi state, which also has the values of the environment variables. */
 export interface KnownSettings extends NodeSettings {
     readonly variables?: Readonly<Record<string, string>>;
 }
@@ -242,7 +245,10 @@ const KINDS: readonly unknown[] = [
     "upgrade",
 ] satisfies OperationRecord["kind"][];
 
-/** Records lie where people and programs may write. Half of one would explain what it does not know. */
+/**
+ * Validates a stored record, which another client may have edited. A partial record is rejected, because it could
+ * attribute unrelated changes to the operation.
+ */
 export function isOperationRecord(value: unknown): value is OperationRecord {
     const {
         id,
@@ -295,9 +301,12 @@ export interface SelinuxRule {
 /** Absolute paths. */
 export interface Directories {
     readonly dataDir: string;
-    /** undefined: k0s is too old to have one of its own to choose, or to tell (before 1.31.8 and 1.32.1). */
+    /** Undefined before k0s 1.31.8 and 1.32.1, which can neither configure nor report this directory. */
     readonly kubeletRootDir: string | undefined;
 }
 
-/** How a machine became a node: as it was, by a join, or by a join after what was left of the node was taken out. */
+/**
+ * How a host became this node. `adopted`: it already ran k0s. `rebuilt`: it joined after the remains of the previous
+ * node were removed.
+ */
 export type Origin = "adopted" | "joined" | "rebuilt";

@@ -20,7 +20,10 @@ export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">
     return Object.fromEntries(Object.entries(inputs.files).filter(([path]) => isBundle(path, inputs)));
 }
 
-/** SHA-256 of the bundles that the previous inputs had under no name. Without all previous checksums, none counts as new. */
+/**
+ * The checksums of bundles whose content is not in the previous inputs under any path. Empty if there were no previous
+ * bundles, or if one of their checksums is unknown.
+ */
 export function newBundleSums(inputs: NodeInputs, previous: NodeInputs): string[] {
     const known = Object.values(bundlesOf(previous)).map(wantedSum);
     if (known.length === 0 || known.includes(undefined)) return [];
@@ -28,12 +31,15 @@ export function newBundleSums(inputs: NodeInputs, previous: NodeInputs): string[
     return sums.filter((sum) => !known.includes(sum));
 }
 
-/** While it exists, unfinished uploads go there (upload-begin.sh). k0s does not descend into it, and it is on the same file system as the bundles. */
+/**
+ * Holds unfinished uploads, if it exists (upload-begin.sh). k0s imports nothing from inside it, and it is on the same
+ * file system as the bundles.
+ */
 export function partialDirectory(inputs: Pick<NodeInputs, "dataDir">): string {
     return posix.join(imagesDirectory(inputs), ".pulumi-mke-partial");
 }
 
-/** Where a bundle that was copied ahead of a join waits for it. */
+/** The temporary path of a bundle that is uploaded before the node joins. */
 export function prefetchedBundle(path: string, inputs: Pick<NodeInputs, "dataDir">): string {
     return posix.join(partialDirectory(inputs), posix.basename(path));
 }

@@ -7,18 +7,18 @@ import type { MaintenanceInputs } from "./maintenance";
 
 export type Role = "controller+worker" | "controller" | "worker";
 
-/** Which of the two resources: both share inputs, outputs and most of the code. */
+/** The two resource types, which share their inputs, outputs and most code. */
 export type NodeKind = "controller" | "worker";
 
-/** The kind that a role belongs to; what is no role at all, in inputs that nobody checked yet, counts as a controller's. */
+/** An invalid role, which unvalidated inputs may have, counts as a controller. */
 export function kindOf(role: unknown): NodeKind {
     return role === "worker" ? "worker" : "controller";
 }
 
-/** What is done with a host that is a node already; `required`: with a `create`, it has to be one. */
+/** How to treat a host that is already a node. With `required`, `create` fails unless the host is one. */
 export type Adoption = "unmarked" | "required" | "never" | "takeOver";
 
-/** As `hostKey`: whatever key the host shows, each time. */
+/** The value of `hostKey` that disables host key verification. */
 export const ANY_KEY = "any";
 
 export interface OpenSshSettings {
@@ -260,9 +260,9 @@ export interface NodeInputs {
     readonly triggers: readonly unknown[];
     readonly restartTriggers?: readonly unknown[];
     readonly maintenance?: MaintenanceInputs;
-    /** From the class, see `owner.ts`; never a reason to replace. */
+    /** Identifies the resource (see `owner.ts`). The SDK sets it, and a change never replaces the node. */
     readonly owner: string;
 }
 
-/** Checked inputs as they are stored; `inputs/controllers.ts` makes of them what the provider works with. */
+/** Validated inputs as stored in the state. `inputs/controllers.ts` converts them to `NodeInputs`. */
 export type GivenInputs = Omit<NodeInputs, "cluster"> & { readonly cluster: GivenCluster };

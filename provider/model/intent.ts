@@ -11,7 +11,9 @@ import type { KnownNode } from "./outputs";
  * inputs. Absent for a plain resource without these options, and in state written by 0.2.0 or earlier.
  */
 export interface Lifecycle {
-    /** Owner prefix of the children of its component; a child's owner is this prefix followed by its key. */
+    /**
+     * The prefix that the owner IDs (see owner.ts) of a component's nodes share. The host's key in `hosts` follows it.
+     */
     readonly component?: string;
     readonly protect?: true;
     readonly retainOnDelete?: true;
@@ -24,11 +26,17 @@ export interface ListedHost {
     readonly key: string;
     /** Absent if the address is not known. */
     readonly host?: string;
-    /** It has options or an `onUnreachable` of its own, so siblings cannot decide for it. */
+    /**
+     * The host has its own resource options or `onUnreachable`, so the component's settings do not determine its
+     * removal.
+     */
     readonly hasOverrides?: true;
 }
 
-/** What the program asks for now. The SDK sends it as the property `intent`; `check` consumes it, and it is never stored. */
+/**
+ * Context from the current program that a node's own inputs do not show, such as the other declared nodes. The SDK
+ * sends it as the property `intent`; `check` consumes it, and it is never stored.
+ */
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** `DeclaredGroup[]` as JSON. */
     readonly manifest?: string;

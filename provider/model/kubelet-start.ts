@@ -6,14 +6,14 @@ export interface Listener {
 
 export interface KubeletSighting {
     readonly listens: boolean;
-    /** Of its Lease, by the host's clock. undefined if there is no Lease. */
+    /** The `renewTime` of the kubelet's Lease, by the host's clock. Undefined if there is no Lease. */
     readonly renewTime: string | undefined;
 }
 
-/** What has been observed since k0s was last started on an existing node. */
+/** Observations that distinguish a restarted kubelet from its predecessor, collected since k0s was last started. */
 export interface KubeletStart {
-    /** A reading from a moment when no kubelet was running, if there was one. */
+    /** The Lease and the listening sockets at a moment when no kubelet was running, if such a moment was observed. */
     readonly before?: { readonly renewTime: string | undefined; readonly listeners: readonly Listener[] } | undefined;
-    /** Since k0s has responded, which it does only after the old kubelet has ended. */
+    /** Observations made after k0s began to respond, by which time the old kubelet has exited. */
     readonly sightings: readonly KubeletSighting[];
 }

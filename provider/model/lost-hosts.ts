@@ -1,8 +1,9 @@
 import type { HostMarker } from "./host";
 
 /**
- * A restore adds the addresses that it declared gone to the markers of the surviving hosts, because the stack's state may lead to
- * no controller. The list only shortens waits, and the node's next operation drops it.
+ * `pulumi-mke restore` lists the permanently lost hosts in the marker file (`/etc/pulumi-mke/node.json`) of each
+ * surviving host, because the Pulumi state may name no reachable controller to ask. The list only saves waiting for SSH
+ * timeouts, and the node's next operation drops it.
  */
 interface MarkerAfterRestore extends HostMarker {
     readonly lostInRestore?: unknown;

@@ -1,10 +1,15 @@
 import { createHash } from "node:crypto";
 import { bagOf } from "./bag";
 
-/** On a Node, or the EtcdMember of a controller without one, from before its drain until its maintenance has completed. */
+/**
+ * Set from before a node's drain until its maintenance completes: on the Node, or on the EtcdMember of a controller
+ * that has no Node.
+ */
 export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
 
-/** On the same object: digests of the IDs that the program has asked of the node, oldest first and separated by commas. */
+/**
+ * On the same object: hashes of the `maintenance.id` values requested for the node, comma-separated and oldest first.
+ */
 export const MAINTENANCE_IDS_ANNOTATION = "pulumi-mke/maintenance-ids";
 
 export const INTERRUPTED_MAINTENANCE = "the maintenance of this node did not complete";
@@ -24,7 +29,7 @@ export interface MaintenanceInputs {
     readonly rebootTimeout: number;
 }
 
-/** In the host's marker, which outlives a killed run's state. */
+/** Progress that is stored on the host (`/etc/pulumi-mke/node.json`), because a killed run does not save its state. */
 export interface MaintenanceRecord {
     /** The latest IDs that the node has completed or was created with, oldest first. */
     readonly done: readonly string[];
@@ -39,11 +44,12 @@ export interface MaintenanceRecord {
 /** What is left of one node's maintenance. */
 export interface Maintenance {
     /**
-     * The first step that remains. `release` only proves the node's health and returns it to service, because the program has given up
-     * an unfinished maintenance. With `nothing`, the host has completed this ID, and only the state does not know.
+     * The first remaining step. `release`: the program has abandoned an unfinished maintenance, so the node is only
+     * checked and returned to service. `nothing`: the host has completed this ID, and only the Pulumi state is out of
+     * date.
      */
     readonly from: "commands" | "reboot" | "verify" | "release" | "nothing";
-    /** The host's record once it has completed. */
+    /** The record to store on the host when the maintenance completes. */
     readonly completed: MaintenanceRecord;
 }
 
@@ -62,7 +68,7 @@ export function requestsMaintenance(before: Maintainable, { maintenance }: Maint
     return id !== undefined && id !== bagOf(before.maintenance)["id"];
 }
 
-/** An ID may be long, or a secret. */
+/** IDs are hashed for the annotation, because they may be long or secret. */
 export function digestOfId(id: string): string {
     return createHash("sha256").update(id).digest("hex").slice(0, 12);
 }

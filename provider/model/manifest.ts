@@ -2,11 +2,12 @@ import { type Bag, holdsUnknown } from "./bag";
 import type { NodeKind } from "./inputs";
 
 /**
- * A component or a single node, as the program declares it. The engine shows a provider one resource at a time and previews no deletes,
- * so some nodes carry a manifest: all groups that the program declared together with them.
+ * A component or a standalone node, as the program declares it. Pulumi shows a provider one resource at a time, and
+ * does not call it to preview deletes. To reveal the rest of the program, the SDK passes some nodes a "manifest"
+ * (unrelated to Kubernetes manifests): the list of all groups declared together with them.
  */
 export interface DeclaredGroup {
-    /** A node's owner is this prefix followed by its key. A single node has the key "". */
+    /** A node's owner ID (see owner.ts) is this prefix followed by its key. A standalone node has the key "". */
     readonly prefix: string;
     readonly kind: NodeKind;
     readonly hosts: readonly DeclaredHost[];
@@ -26,15 +27,16 @@ export interface DeclaredHost {
 /** The input that stores the manifest for the next preview. Pulumi hides names with this prefix, and `diff` ignores it. */
 export const STORED_MANIFEST = "__manifest";
 
-/** Returns no groups for anything but a manifest. */
+/** Returns an empty list if the value is unknown or malformed. */
 export function parseManifest(text: unknown): DeclaredGroup[] {
     const groups = parseList(text);
     return groups.every(isGroup) ? groups : [];
 }
 
 /**
- * What a group's `cluster` names: controller addresses, and the prefix of a control plane. The engine shows no inputs of a skipped or
- * untargeted node, so these are the only sign of its cluster. They accompany the manifest, one list per group, and are never stored.
+ * Identifies a group's cluster by controller addresses and by the `prefix` of its control plane. The provider never
+ * sees the inputs of a skipped or untargeted node, so it has no other way to tell that node's cluster. Sent with the
+ * manifest, one list per group, and never stored.
  */
 export type Links = readonly string[];
 
@@ -70,11 +72,11 @@ export interface DeclaredNode {
     readonly kind: NodeKind;
     readonly component?: string | undefined;
     readonly host?: string | undefined;
-    /** Of the machine at `host`. */
+    /** The ID of the machine at `host`. */
     readonly machineId?: string | undefined;
     readonly clusterId?: string | undefined;
     readonly links?: Links | undefined;
-    /** These two are known once the engine has checked it. */
+    /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
     /** This run replaces the node that the resource had before. */

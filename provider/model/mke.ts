@@ -1,4 +1,4 @@
-/** What is read of MKE's objects, of k0s's upgrade plans, and of the workloads that MKE scales. */
+/** The fields that pulumi-mke reads from MKE's objects, from upgrade plans, and from the workloads that MKE scales. */
 
 /** An operation of a JSON patch (RFC 6902). */
 export interface PatchOperation {
@@ -17,7 +17,7 @@ export interface MkeConfigObject {
     readonly resourceVersion: string;
     readonly generation: number;
     readonly version: string | undefined;
-    /** `spec.hosts` as it stands; undefined where the field is missing. */
+    /** The raw `spec.hosts`, or undefined if the field is missing. */
     readonly hosts: readonly unknown[] | undefined;
     readonly imageRegistry: ImageRegistry | undefined;
     /** `spec.cloudProvider.enabled`. */
@@ -26,7 +26,7 @@ export interface MkeConfigObject {
     readonly dataDir?: string;
     /** `spec.kubelet`, if present. Each of `extraArgs` has the form `--name=value`. */
     readonly kubelet?: { readonly rootDir: string | undefined; readonly extraArgs: readonly string[] };
-    /** Fields of the status that say which generation and version were carried out, where there are any. */
+    /** The generation and version that MKE's operator has applied, if the status reports them. */
     readonly observedGeneration: number | undefined;
     readonly appliedVersion: string | undefined;
     readonly phase: string | undefined;
@@ -44,7 +44,7 @@ export interface MkeReleaseObject {
     readonly name: string;
     readonly version: string | undefined;
     readonly ready: boolean;
-    /** What its status says, for a person. */
+    /** A human-readable summary of the status. */
     readonly state: string;
 }
 
@@ -54,7 +54,7 @@ export interface WorkloadObject {
     readonly name: string;
     readonly labels: Readonly<Record<string, string>>;
     readonly paused: boolean;
-    /** False for a StatefulSet that replaces its pods only when somebody deletes them. */
+    /** False for a StatefulSet with the `OnDelete` update strategy. */
     readonly rolls: boolean;
     readonly generation: number;
     readonly observedGeneration: number;
@@ -67,7 +67,7 @@ export interface WorkloadObject {
 
 export interface PlanObject {
     readonly name: string;
-    /** "" before autopilot looked at it. */
+    /** Empty until k0s's autopilot has reconciled the Plan. */
     readonly state: string;
 }
 

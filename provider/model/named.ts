@@ -1,10 +1,10 @@
 import type { NodeObject } from "./cluster";
 
-const known = new WeakMap<readonly NodeObject[], ReadonlyMap<string, NodeObject>>();
+const indexes = new WeakMap<readonly NodeObject[], ReadonlyMap<string, NodeObject>>();
 
-/** Kubernetes has one Node of a name at most. One look at a cluster serves a thousand nodes, each of which asks for its own. */
+/** Finds a Node by name. The index is cached per list, because a thousand resources may each search the same list. */
 export function nodeNamed(nodes: readonly NodeObject[], name: string | undefined): NodeObject | undefined {
-    const byName = known.get(nodes) ?? new Map(nodes.map((node) => [node.name, node]));
-    known.set(nodes, byName);
+    const byName = indexes.get(nodes) ?? new Map(nodes.map((node) => [node.name, node]));
+    indexes.set(nodes, byName);
     return name === undefined ? undefined : byName.get(name);
 }

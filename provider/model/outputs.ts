@@ -1,25 +1,30 @@
 import type { Directories, Origin } from "./host";
 
 /**
- * `joining`: the add pipeline did not reach its end. `degraded`: the last look found drift. `unreachable`: the last look
- * could not reach the host, or nobody answered.
+ * `joining`: the join has not completed. `degraded`: the last check found drift. `unreachable`: the last check could
+ * not reach the host, or got no response.
  */
 export type NodeStatus = "joining" | "ready" | "degraded" | "unreachable";
 
-/** What was found or made; nothing in it changes by itself, so that a second refresh finds nothing. */
+/** The observed state of a node. It has no volatile values, so refreshing an unchanged node shows no diff. */
 export interface FoundOutputs {
     /** Name of the Node, EtcdMember and ControlNode. */
     readonly nodeName: string;
     readonly status: NodeStatus;
-    /** Absent where an earlier version of this package made it. */
+    /** Absent for nodes created by 0.1.0. */
     readonly origin?: Origin | undefined;
-    /** What the last look found, in a sentence; `rebuild: …` where an update would remove the node and add it again. */
+    /**
+     * A one-sentence summary of the last check. Starts with `rebuild: ` if an update would remove and rejoin the node.
+     */
     readonly state: string;
-    /** What differs from what it should be, a sentence each; empty when ready. */
+    /** Differences from the desired state, one sentence each. Empty if the status is `ready`. */
     readonly drift: readonly string[];
-    /** Made by each `create`, written to host and Node; not a secret (safety.md 6). */
+    /**
+     * An ID that each `create` generates and writes to the host and the Node to prove ownership. Not a secret
+     * (safety.md 6).
+     */
     readonly token: string;
-    /** True where we put the k0s binary there, so that removal takes it away again. */
+    /** pulumi-mke installed the k0s binary, and so deletes it when it removes the node. */
     readonly installedBinary: boolean;
     /** UID of the `kube-system` namespace. */
     readonly clusterId?: string | undefined;
@@ -31,13 +36,16 @@ export interface FoundOutputs {
     readonly peerAddress?: string | undefined;
     readonly k0sVersion?: string | undefined;
     readonly machineId?: string | undefined;
-    /** Fingerprint of the SSH key that the machine showed first, `SHA256:…`; absent where `connection.hostKey` is `any`. */
+    /** Fingerprint of the SSH host key at first contact, `SHA256:…`. Absent if `connection.hostKey` is `any`. */
     readonly hostKey?: string | undefined;
     /** API server a worker joined through, e.g. `https://10.0.0.1:6443`. */
     readonly apiServer?: string | undefined;
     /** The controller that an unfinished join went through. It may be the node's predecessor, which the program no longer lists. */
     readonly helperHost?: string | undefined;
-    /** What its k0s was last seen to run with, where that is not what the program says; naming just that is an update. */
+    /**
+     * The directories that k0s actually uses, if they differ from the inputs. Correcting the inputs to these values
+     * updates the node instead of replacing it.
+     */
     readonly directories?: Directories | undefined;
 }
 

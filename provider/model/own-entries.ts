@@ -1,4 +1,6 @@
-/** What k0s puts into its data directory, and what may lie there before it (k0s 1.30 – 1.36). */
+/**
+ * The entries that k0s creates in its data directory, or that may exist there before installation (k0s 1.30 – 1.36).
+ */
 export const OWN_ENTRIES: ReadonlySet<string> = new Set([
     "bin",
     "containerd",
@@ -46,10 +48,10 @@ export const KUBELET_ENTRIES: ReadonlySet<string> = new Set([
 /** Where a reset saves the files that it must not delete. */
 export const PRESERVE_DIRECTORY = "/var/lib/pulumi-mke/preserved";
 
-/** Of files on their way into place. */
+/** Name prefix of temporary files, which are renamed once they are completely written. */
 export const TEMPORARY_PREFIX = ".pulumi-mke-";
 
-/** First parts, below `directory`, of those of these paths that lie in it. */
+/** The entries of `directory` that these paths lead through: `/data` and `/data/images/a.tar` give `images`. */
 export function namesBelow(directory: string, paths: readonly string[]): string[] {
     const prefix = `${directory}/`;
     return paths.flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length).split("/", 1) : []));

@@ -1,8 +1,8 @@
 import type { NodeKind } from "./inputs";
 
 /**
- * Whose a node is, as it is written to the host and the Node: `organisation/project/stack/name`. A resource with parents has their
- * types before its name, as its URN has: `acme/infra/prod/acme:index:Pool::w1`.
+ * An "owner" identifies the Pulumi resource that manages a node, and is recorded on the host and the Node as
+ * `organisation/project/stack/name`. Parent types precede the name, as in a URN: `acme/infra/prod/acme:index:Pool::w1`.
  */
 export interface OwnerParts {
     /** `organisation/project/stack`. */

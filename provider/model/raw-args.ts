@@ -1,16 +1,16 @@
 import { textOf } from "./bag";
 
-/** One argument among `rawArgs`, which k0s hands to a component word by word. */
+/** One flag from a `rawArgs` list in k0s.yaml, which k0s appends verbatim to a component's command line. */
 export interface RawArg {
-    /** Without its dashes. */
+    /** The flag's name without leading dashes. */
     readonly name: string;
-    /** undefined: the argument has none. */
+    /** Undefined for a flag without a value. */
     readonly value: string | undefined;
-    /** As they stand in the list: `--name=value`, or `--name` and `value`. */
+    /** The original list entries: `["--name=value"]` or `["--name", "value"]`. */
     readonly words: readonly string[];
 }
 
-/** A word without a dash is the value of the one before it, as flag parsers take it. */
+/** Parses the list as flag parsers do: an entry without a leading dash is the value of the preceding flag. */
 export function rawArgsIn(list: unknown): RawArg[] {
     const words = Array.isArray(list) ? list.map(textOf) : [];
     const args: RawArg[] = [];
@@ -25,7 +25,7 @@ export function rawArgsIn(list: unknown): RawArg[] {
     return args;
 }
 
-/** The same argument with another value, in as many words. */
+/** The list entries for this flag with a new value, in the flag's original one-entry or two-entry form. */
 export function withValue({ name, words }: RawArg, value: string): readonly string[] {
     return words.length > 1 ? [words[0] ?? `--${name}`, value] : [`--${name}=${value}`];
 }

@@ -1,4 +1,6 @@
-/** Refusals that both the preview and the operations give. A preview loads none of the operations' code. */
+/**
+ * Errors and advice that previews and operations share. They are here so that a preview need not load the operations.
+ */
 import { RefusedError } from "../basics/errors";
 import type { Role } from "./inputs";
 

@@ -1,17 +1,17 @@
 /** The result of `getCluster`. These types are public, so they must not import adapters. */
 import type { OperationRecord } from "./host";
 
-/** A lock that somebody holds, or was killed with. Times in seconds. */
+/** A lock held by a running operation or left by a killed one. Times are in seconds. */
 export interface LockSeen {
-    /** Of its Lease in `kube-system`. */
+    /** The name of the lock's Lease in `kube-system`. */
     readonly name: string;
-    /** organisation/project/stack/name of the resource that is worked on. */
+    /** The resource whose operation took the lock, as `organisation/project/stack/name`. */
     readonly owner: string;
-    /** Machine and process, where it says so. */
+    /** The holder's machine and process, if the Lease records them. */
     readonly place?: string;
     readonly heldFor: number;
     readonly renewedAgo: number;
-    /** What it lives without a renewal: whoever renewed it longer ago has ended, or cannot reach the cluster. */
+    /** The Lease's duration. If `renewedAgo` exceeds it, the holder has exited or cannot reach the cluster. */
     readonly lifetime: number;
 }
 

@@ -1,6 +1,9 @@
 import type { HostFacts } from "./host";
 
-/** The owner in the marker of a controller whose restore has not finished. No resource may take that host. */
+/**
+ * A host's marker file (`/etc/pulumi-mke/node.json`) normally names the resource that owns it. During a restore it has
+ * this placeholder, and no resource may claim the host.
+ */
 export const RESTORING_OWNER = "pulumi-mke/restore/unfinished/controller";
 /** The owner once the restored controller serves. The first resource that lists the host takes it over. */
 export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
@@ -50,7 +53,7 @@ export interface RestoredSettings {
     readonly apiAccess: "external" | "node-local" | "controllers";
     /** Host of `spec.api.externalAddress`. */
     readonly externalHost: string | undefined;
-    /** The same in the backup, which the workers still use. */
+    /** The value of `externalHost` in the backup, which the workers still use. */
     readonly formerExternalHost: string | undefined;
 }
 

@@ -1,10 +1,14 @@
-/** The one answer to "what does the program ask for this node?". Each caller adds its own policy: erasing needs more proof than exempting. */
+/**
+ * Matches an existing node against the nodes that the program declares, to tell whether it is kept, moved, replaced or
+ * dropped. Callers decide how far to trust the result: resetting a host needs more evidence than exempting it from a
+ * check.
+ */
 import { normalAddress, shareAddress } from "./addresses";
 import type { NodeKind } from "./inputs";
 import type { DeclaredNode } from "./manifest";
 import { nodeKey } from "./owner";
 
-/** A node as the state, the cluster or an earlier manifest records it. */
+/** An existing node, as recorded in the state or the cluster. `owner` identifies its Pulumi resource. */
 export interface Existing {
     readonly owner: string;
     readonly host?: string | undefined;
@@ -24,7 +28,7 @@ export type Fate = "kept" | "moved" | "replaced" | "dropped" | "unknown";
 
 export interface Placement<N> {
     readonly fate: Fate;
-    /** Its own resource, also under an alias. */
+    /** The declared resource that owns the node, even if an alias has renamed it. */
     readonly resource: N | undefined;
     /** The other resources that list its address. */
     readonly listedBy: readonly N[];

@@ -1,7 +1,7 @@
 import { isBag } from "./bag";
 import type { NodeInputs } from "./inputs";
 
-/** Fields of inputs that hold secrets, wherever they are; of `environment` any value may be one. */
+/** Input fields that may hold secrets, at any depth. All values nested in them count, as in `environment`. */
 const SECRET_FIELDS = new Set([
     "privateKey",
     "privateKeyPassword",
@@ -12,13 +12,13 @@ const SECRET_FIELDS = new Set([
     "environment",
     "content",
 ]);
-/** What is shorter occurs everywhere, `1` or `on`, and hides nothing. */
-const SHORTEST = 4;
+/** Shorter values, such as `1` or `on`, are not redacted: they occur everywhere and protect nothing. */
+const MIN_SECRET_LENGTH = 4;
 const LONGEST_LINE = 500;
 
 /**
- * Words of others, a command's output or the journal of k0s, with `…` in the place of every value of the program that may be a
- * secret: Pulumi does not tell the provider which are.
+ * Redacts external text, such as command output or k0s's journal. Every input value that may be secret becomes `…`,
+ * because Pulumi does not tell a dynamic provider which values are secret.
  */
 export function withoutSecrets(words: string, inputs: Partial<NodeInputs>): string {
     return masked(words, secretsIn(inputs, false));
@@ -33,13 +33,16 @@ export function commandOutput(output: string, command: string, isSecret: boolean
 function masked(words: string, values: readonly string[]): string {
     const secrets = values
         .flatMap((secret) => [secret, ...secret.split("\n")])
-        .filter((secret) => secret.trim().length >= SHORTEST);
-    // A secret may be a part of another one.
+        .filter((secret) => secret.trim().length >= MIN_SECRET_LENGTH);
+    // Replace longer secrets first, because one secret may contain another.
     const longestFirst = [...new Set(secrets)].sort((a, b) => b.length - a.length);
     return longestFirst.reduce((text, secret) => text.replaceAll(secret, "…"), words);
 }
 
-/** One line of another program's output, for a log or an error. Errors of image pulls quote URLs, with their logins and signatures. */
+/**
+ * Redacts and shortens external text to one line. Also strips credentials and queries from URLs, which image pull
+ * errors quote.
+ */
 export function redactedLine(text: string, inputs: Partial<NodeInputs>): string {
     const line = withoutSecrets(text, inputs)
         .replace(/\/\/[^\s/"]*@/g, "//…@")
@@ -55,7 +58,9 @@ function secretsIn(value: unknown, isSecret: boolean): string[] {
     return Object.entries(value).flatMap(([name, inner]) => secretsIn(inner, isSecret || SECRET_FIELDS.has(name)));
 }
 
-/** A login or a signature in a URL is as good as a password. */
+/**
+ * Whether the URL has user information or a query. A query may hold a signature, which is as sensitive as a password.
+ */
 export function hasCredentials(url: string): boolean {
     return /^[^/]*\/\/[^/]*@|\?/.test(url);
 }

@@ -1,6 +1,9 @@
 import { normalAddress } from "./addresses";
 
-/** Hosts that have not responded to SSH in this run, so that it waits for each only once. It shortens waits and proves nothing. */
+/**
+ * Hosts that have not responded to SSH in this Pulumi run, so that the run waits for each only once. This is only used
+ * to shorten waits, never as evidence that a host is dead.
+ */
 export class SilentHosts {
     private readonly since = new Map<string, number>();
     private readonly responded = new Set<string>();

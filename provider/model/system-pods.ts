@@ -15,13 +15,16 @@ export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
     "calico-node": "manifests/calico/calico-DaemonSet-calico-node.yaml",
 };
 
-/** On `kube-system`, if pods were failing when the latest upgrade began; holds a `FailingByNode`. Workers may follow in a later run. */
+/**
+ * An annotation on the `kube-system` namespace: the pods that were already failing when the latest upgrade began, as a
+ * `FailingByNode`. It is stored in the cluster because workers may be upgraded in a later run.
+ */
 export const FAILING_ANNOTATION = "pulumi-mke/failing-before-upgrade";
 
 /** Components by the name of their Node. */
 export type FailingByNode = Readonly<Record<string, readonly string[]>>;
 
-/** A malformed record excuses nothing. */
+/** The Node's components that were failing before the upgrade. Empty if the annotation is malformed. */
 export function failingBeforeUpgrade(annotations: Readonly<Record<string, string>>, nodeName: string): unknown[] {
     try {
         const components = bagOf(JSON.parse(annotations[FAILING_ANNOTATION] ?? "{}"))[nodeName];
@@ -41,7 +44,7 @@ export interface SystemPod {
     readonly ready: boolean;
     /** When that condition last changed, in milliseconds since 1970. */
     readonly readySince: number | undefined;
-    /** The kubelet's last report, which outlives the kubelet. */
+    /** Whether the kubelet last reported the containers as ready. The value goes stale if the kubelet stops. */
     readonly containersReady: boolean;
     /** When a container last started again after a crash, in milliseconds since 1970. */
     readonly restartedAt: number | undefined;

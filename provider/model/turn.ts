@@ -1,4 +1,7 @@
-/** A turn is one node's part in a rollout: all of its changes, and the proof that it still works (safety.md 36). */
+/**
+ * A "turn" is one node's step in a rolling update: its upgrade, maintenance or restart, followed by the health checks
+ * that it must pass before the rollout continues (safety.md 36).
+ */
 import type { NodeObject } from "./cluster";
 import { MAINTENANCE_ANNOTATION } from "./maintenance";
 import { UPGRADING_ANNOTATION } from "./upgrade";
@@ -10,7 +13,10 @@ export const DISRUPTIONS = ["none", "runtime", "restart", "reboot"] as const;
 
 export type Disruption = (typeof DISRUPTIONS)[number];
 
-/** On a Node, or the EtcdMember of a controller without one, until the turn has completed. They hold the other nodes back. */
+/**
+ * Annotations that mark a node's turn as unfinished, which blocks updates of other nodes. They are set on the Node, or
+ * on the EtcdMember of a controller that has no Node.
+ */
 export const TURN_ANNOTATIONS = {
     upgrade: UPGRADING_ANNOTATION,
     maintenance: MAINTENANCE_ANNOTATION,

@@ -16,7 +16,7 @@ export interface UpgradeRecord {
     readonly versions: readonly string[];
 }
 
-/** A malformed record permits nothing. */
+/** Returns undefined for a malformed record, so that it does not permit mixed versions. */
 export function upgradeRecordIn(annotations: Readonly<Record<string, string>>): UpgradeRecord | undefined {
     try {
         const { owner, versions } = bagOf(JSON.parse(annotations[UPGRADE_ANNOTATION] ?? "{}"));
@@ -28,12 +28,15 @@ export function upgradeRecordIn(annotations: Readonly<Record<string, string>>): 
     }
 }
 
-/** The version that the node should run; undefined without the opt-in. */
+/** The version that the node should run. Undefined unless `upgrade` is "in-place". */
 export function upgradeTarget({ upgrade, k0s }: Pick<NodeInputs, "upgrade" | "k0s">): string | undefined {
     return upgrade === "in-place" ? k0s.version : undefined;
 }
 
-/** A worker cannot be a minor version ahead of the controllers, so it copies the helper controller's k0s and is upgraded later. */
+/**
+ * A worker must not be a minor version ahead of the controllers. If its target is, it joins with a copy of a
+ * controller's k0s binary and is upgraded later.
+ */
 export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): NodeInputs {
     const target = upgradeTarget(inputs);
     if (inputs.role !== "worker" || target === undefined || minorsBehind(clusterVersion, target) <= 0) return inputs;

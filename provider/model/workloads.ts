@@ -69,14 +69,19 @@ export interface ObservedWorkload extends NotedWorkload {
     readonly pods: readonly WorkloadPod[];
 }
 
-/** What served before a Node's drain. It is kept until those workloads have recovered, so a retry does not start from the damage. */
+/**
+ * The workloads on a Node and their Ready counts before its drain. The record is kept until they have recovered, so
+ * that a retry does not mistake the reduced counts for normal.
+ */
 export interface DrainNote {
     readonly nodeName: string;
     /** On the API server's clock. */
     readonly writtenAt: number;
     /** In a delete-first replacement, the resource whose join waits for the workloads. */
     readonly successor?: string | undefined;
-    /** The removal was permitted regardless, so the successor's wait only warns. */
+    /**
+     * The user allowed the removal even if workloads do not recover, so the replacement's join only warns about them.
+     */
     readonly isWaived?: boolean;
     readonly workloads: readonly NotedWorkload[];
     /** Claims, as `namespace/name`, whose volumes the removal gives up. */

@@ -1,3 +1,4 @@
+/** Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
@@ -14,7 +15,7 @@ import { type Limit, milestone, onlyWhere, stage } from "./stage";
 type Hook = keyof HookInputs;
 
 const limit: Limit = ({ timeouts }) => timeouts.hook;
-const names = (hook: Hook) => (machine: Pick<Machine, "inputs">) => hasHook(machine, hook);
+const ifConfigured = (hook: Hook) => (machine: Pick<Machine, "inputs">) => hasHook(machine, hook);
 
 export function hasHook({ inputs }: Pick<Machine, "inputs">, hook: Hook): boolean {
     return (inputs.hooks[hook] ?? []).length > 0;
@@ -22,76 +23,81 @@ export function hasHook({ inputs }: Pick<Machine, "inputs">, hook: Hook): boolea
 
 const BUSY_INTERVAL = 2000;
 
-const SAME_AGAIN = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
-const FROM_STATE =
+const RERUN_ADVICE = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
+const STORED_HOOK_ADVICE =
     "The hook is read from the state: to change or delete it, run `pulumi up` with this host in the program, then remove the node " +
     "again.";
-const IN_COMPONENT = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
+const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 
 /** Runs before the first change of a join. */
 export const runBeforeAdd = onlyWhere(
-    names("beforeAdd"),
+    ifConfigured("beforeAdd"),
     milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "beforeAdd", [unchanged(operation.begunBefore), SAME_AGAIN], deadline),
+        run(operation, "beforeAdd", [unchanged(operation.begunBefore), RERUN_ADVICE], deadline),
     ),
 );
 
 /** Runs before the join is marked complete, so the next run repeats a failed hook. */
 export const runAfterAdd = onlyWhere(
-    names("afterAdd"),
+    ifConfigured("afterAdd"),
     milestone("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "afterAdd", `The node has joined. ${SAME_AGAIN}`, deadline),
+        run(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
     ),
 );
 
 /** Runs before the first change of a removal. `begunBefore`: an earlier attempt was interrupted. */
 export const runBeforeRemove = onlyWhere(
-    names("beforeRemove"),
+    ifConfigured("beforeRemove"),
     stage(
         "running beforeRemove",
         limit,
         (machine: Machine & Partial<Pick<Installation, "begunBefore">>, deadline: Deadline) =>
-            run(machine, "beforeRemove", [unchanged(machine.begunBefore ?? true), FROM_STATE], deadline),
+            run(machine, "beforeRemove", [unchanged(machine.begunBefore ?? true), STORED_HOOK_ADVICE], deadline),
     ),
 );
 
-/** Runs before the host's marker is deleted, so the next run repeats a failed hook. */
+/** Runs before the host's ownership record is deleted, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyWhere(
-    names("afterRemove"),
+    ifConfigured("afterRemove"),
     milestone("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "afterRemove", `The node has left the cluster. ${FROM_STATE}`, deadline),
+        run(machine, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
     ),
 );
 
-/** Runs in the node's turn, before its backup and drain. */
+/** Runs when the rollout reaches this node, before its backup and drain. */
 export const runBeforeUpgrade = onlyWhere(
-    names("beforeUpgrade"),
+    ifConfigured("beforeUpgrade"),
     milestone("running beforeUpgrade", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "beforeUpgrade", `k0s was not restarted, and the rollout has stopped. ${SAME_AGAIN}`, deadline),
+        run(machine, "beforeUpgrade", `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`, deadline),
     ),
 );
 
 /** Runs while the upgrade is still recorded, so a failure holds the other nodes back and the next run repeats the hook. */
 export const runAfterUpgrade = onlyWhere(
-    names("afterUpgrade"),
+    ifConfigured("afterUpgrade"),
     milestone("running afterUpgrade", limit, (machine: Machine, deadline: Deadline) =>
         run(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
     ),
 );
 
 export const runBeforeStop = onlyWhere(
-    (machine: Machine) => names("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
+    (machine: Machine) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
     milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "beforeStop", `k0s was not stopped. ${machine.currentHooks ? FROM_STATE : SAME_AGAIN}`, deadline),
+        run(
+            machine,
+            "beforeStop",
+            `k0s was not stopped. ${machine.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
+            deadline,
+        ),
     ),
 );
 
 export const runAfterStart = onlyWhere(
-    names("afterStart"),
+    ifConfigured("afterStart"),
     milestone(
         "running afterStart",
         limit,
-        (machine: Machine, deadline: Deadline) => run(machine, "afterStart", SAME_AGAIN, deadline),
+        (machine: Machine, deadline: Deadline) => run(machine, "afterStart", RERUN_ADVICE, deadline),
         { belongsTogether: true },
     ),
 );
@@ -109,13 +115,13 @@ async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadl
         return await runCommands(machine, stored, described, deadline);
     } catch (error) {
         if (!(error instanceof CommandError) || current === undefined) throw error;
-        if (isDeepStrictEqual(current, stored)) throw error.advising(IN_COMPONENT);
+        if (isDeepStrictEqual(current, stored)) throw error.advising(COMPONENT_ADVICE);
         machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
         const again = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
         return runCommands(
             { ...machine, hasSecretCommands: undefined },
             current,
-            { ...described, advice: SAME_AGAIN },
+            { ...described, advice: RERUN_ADVICE },
             again,
         );
     }
@@ -145,9 +151,10 @@ export async function runCommands(
             if (!(error instanceof TimeoutError)) throw error;
             throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
         });
-        const said = commandOutput(withoutSecrets(output, inputs), command, hasSecretCommands);
-        if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: said });
-        said.split("\n")
+        const redacted = commandOutput(withoutSecrets(output, inputs), command, hasSecretCommands);
+        if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: redacted });
+        redacted
+            .split("\n")
             .filter((line) => line.trim() !== "")
             .forEach((line) => log.line(`  ${name.slice(name.indexOf(".") + 1)}: ${line}`));
     }

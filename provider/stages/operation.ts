@@ -15,8 +15,10 @@ import type { KnownNode } from "../model/outputs";
 import type { Handover } from "../model/handover";
 
 /**
- * The context that all stages of an operation share: the node, its cluster, the held lock, and the facts behind the
- * plan.
+ * The context that all steps ("stages") of a node's create, update or delete share: the node, its cluster, the held
+ * lock, and the observed state that the plan is based on.
+ *
+ * The "marker" is `/etc/pulumi-mke/node.json` on the host, which records the node's owner and any unfinished operation.
  */
 export interface Operation {
     /** A unique ID, recorded in the lock, the host's marker file and the annotations (safety.md 11). */
@@ -64,7 +66,7 @@ export interface Operation {
 export interface Progress {
     /** The operation may have changed the node or the cluster. */
     begun: boolean;
-    /** Although it has begun, the operation can start over through another helper if it loses the connection. */
+    /** Although it has begun, the operation can start over through another controller if it loses the connection. */
     isResumable?: boolean;
     /**
      * The host has been written to, starting with its marker. A `create` that fails earlier has left nothing behind, so
@@ -114,7 +116,10 @@ export interface HostOperation extends Operation {
     readonly mayRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetched?: string | undefined;
-    /** Called once a new controller votes. If it returns true, the pipeline ends there, and a later round completes the join. */
+    /**
+     * Called once a new controller is an etcd voter. If it returns true, the operation stops there to release the lock,
+     * and a later pass of the reconcile loop completes the join.
+     */
     readonly yieldsLock?: () => boolean;
     /** For the state: set if `inputs` has discovered or default directories that differ from the program's. */
     readonly directories?: Directories | undefined;

@@ -1,3 +1,8 @@
+/**
+ * Records an operation's progress in two places: the Lease of the cluster lock, and the host's marker file,
+ * `/etc/pulumi-mke/node.json`. The marker also names the resource that owns the host, and lists what pulumi-mke has
+ * created there.
+ */
 import { beginChange, noteChange } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
@@ -110,7 +115,7 @@ function markerFor(
     put: PutOnHost | undefined,
 ): HostMarker {
     const { inputs, cluster, hostFacts } = operation;
-    const { flags = [], environment } = givenTo(operation);
+    const { flags = [], environment } = appliedSettings(operation);
     const files = filesNoted(operation);
     const maintenance = operation.progress.maintenance ?? ownMarker(operation)?.maintenance;
     const { baseline = ownMarker(operation)?.baseline, isProven = false } = operation.progress;
@@ -129,7 +134,7 @@ function markerFor(
     };
 }
 
-function givenTo(operation: Installation): Pick<HostMarker, "flags" | "environment"> {
+function appliedSettings(operation: Installation): Pick<HostMarker, "flags" | "environment"> {
     return operation.progress.given ?? ownMarker(operation) ?? {};
 }
 

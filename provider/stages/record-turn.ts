@@ -1,6 +1,7 @@
 /**
- * Records a node's turn in a rollout: its previous health in the host's marker file, and annotations that block other
- * nodes' updates until it has recovered (safety.md 36).
+ * Records that a rolling update has reached this node (its "turn"). Saves the node's previous health in the host's
+ * marker file, `/etc/pulumi-mke/node.json`, and sets annotations that block other nodes' updates until this node has
+ * recovered (safety.md 36).
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
@@ -25,7 +26,9 @@ export const recordTurn = stage(
     { retriesApi: true },
 );
 
-/** Releases the nodes that wait for this one. The next marker drops the baseline. */
+/**
+ * Removes the annotations, which unblocks the other nodes. The next write of the marker file drops the saved health.
+ */
 export const releaseTurn = stage(
     "completing the change",
     ({ timeouts }) => timeouts.api,

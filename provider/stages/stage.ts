@@ -7,7 +7,7 @@ import type { LogLevel } from "../basics/log-levels";
 import { tellingProgress } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
-/** The minimum context of a stage. */
+/** The minimum context of a stage: one named, time-limited step of an operation on a node. */
 export interface Staged {
     readonly inputs: NodeInputs;
     readonly log: Log;
@@ -131,7 +131,10 @@ export const stage = stagesAt("debug");
 /** A step that an operator follows, such as a drain or a change of etcd's members. The default log shows its result. */
 export const milestone = stagesAt("normal");
 
-/** Other failures end the stage at once. After a lost connection, for example, the operation continues through another helper. */
+/**
+ * Retries transient Kubernetes API errors only. Other errors are left to the caller, which may, for example, reconnect
+ * through another controller.
+ */
 async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
     const look = async (): Promise<Look<PromiseSettledResult<T>>> => {
         const [result] = await Promise.allSettled([attempt()]);

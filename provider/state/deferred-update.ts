@@ -7,10 +7,13 @@ import { inputsOf, type NodeOutputs, withAddedDrift } from "./outputs";
 
 export const DEFERRED_UPDATE = "an update of this node was deferred";
 
-/** These describe how to reach the node, and not what it runs with. */
+/** These inputs only specify how to reach and identify the node, so their new values are always stored. */
 const ACCESS = ["connection", "cluster", "owner"];
 
-/** The inputs to store for a deferred update. Those that it has not applied stay as they were, so the next update sees the same difference. */
+/**
+ * The inputs to store for a deferred update: one that succeeds with a warning and leaves the change to a later run.
+ * Unapplied inputs keep their old values, so that the next `diff` finds the same change.
+ */
 export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenInputs {
     const previous: Bag = { ...inputsOf(olds) };
     const unapplied = Object.entries(NODE_FIELDS.controller)
@@ -19,14 +22,19 @@ export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenIn
     return { ...given, ...Object.fromEntries(unapplied) };
 }
 
-/** A refresh cannot see that the program asks for more than the stored inputs, so it keeps the drift that records a deferral. */
+/**
+ * Keeps the `drift` entries of deferred work across a refresh, which sees only the stored inputs and could not detect
+ * that work again.
+ */
 export function withDeferrals(found: NodeOutputs, stored: NodeOutputs): NodeOutputs {
     return [DEFERRED_UPDATE, PENDING_MAINTENANCE]
         .filter((line) => stored.drift.includes(line) && !found.drift.includes(line))
         .reduce(withAddedDrift, found);
 }
 
-/** Call last: the result is in Pulumi's wire format. */
+/**
+ * Marks the retained old input values as secret, in case they were. Call last: the result is in Pulumi's wire format.
+ */
 export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
     if (outs.drift.length === 0) return outs;
     return withOldInputsSecret({ ...outs }, { ...given }) as unknown as NodeOutputs;

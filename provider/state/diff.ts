@@ -21,7 +21,7 @@ export interface DiffResult {
 }
 
 export interface Difference extends DiffResult {
-    /** In one line, without values of inputs; undefined where nothing changes. */
+    /** A one-line reason that quotes no input values. Undefined if nothing changes. */
     readonly reason: string | undefined;
 }
 
@@ -43,7 +43,7 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) 
         if (line !== undefined) (log ?? logOf(news)).line(line);
         return result;
     } catch {
-        // The update looks at everything again, and can say what is wrong with the state.
+        // Fall back to an update, which checks everything again and can report what is wrong with the state.
         return UPDATE;
     }
 }
@@ -51,23 +51,29 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) 
 /** The decision behind `diff`. */
 export function difference(olds: Bag, news: Bag): Difference {
     if (isLater(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
-    const bags = bagsOf(olds, news);
-    const changed = changesBetween(bags);
-    const replaces = changed.filter((property) => replacesNode(property, bags));
+    const comparison = comparisonOf(olds, news);
+    const changed = changesBetween(comparison);
+    const replaces = changed.filter((property) => replacesNode(property, comparison));
     if (replaces.length > 0) {
-        const deleteBeforeReplace = meetsItself(bags.olds, bags.news);
-        return { changes: true, replaces, deleteBeforeReplace, reason: inWords(replaces, bags) };
+        const deleteBeforeReplace = collidesWithOldNode(comparison.olds, comparison.news);
+        return { changes: true, replaces, deleteBeforeReplace, reason: describeChanges(replaces, comparison) };
     }
-    const reasons = [...reasonsInState(bags.olds), ...(changed.length > 0 ? [inWords(changed, bags)] : [])];
+    const reasons = [
+        ...reasonsInState(comparison.olds),
+        ...(changed.length > 0 ? [describeChanges(changed, comparison)] : []),
+    ];
     return reasons.length > 0 ? { ...UPDATE, reason: reasons.join("; ") } : { ...NOTHING, reason: undefined };
 }
 
-/** Inputs that differ; what is not known yet differs from everything. `olds`: outputs in state; `news`: checked inputs. */
+/**
+ * The names of the changed inputs. An unknown value counts as changed. `olds`: stored outputs; `news`: validated
+ * inputs.
+ */
 export function changedInputs(olds: Bag, news: Bag): string[] {
-    return changesBetween(bagsOf(olds, news));
+    return changesBetween(comparisonOf(olds, news));
 }
 
-/** True where a change of these inputs needs no look at any host: `update` only stores them. */
+/** Whether `update` only has to store these inputs, without contacting any host. */
 export function isStoredOnly(changed: readonly string[]): boolean {
     return changed.every((property) => effectOf(property) === "store");
 }
@@ -81,13 +87,16 @@ interface Restartable {
     readonly restartTriggers?: unknown;
 }
 
-/** Of both kinds of node; a property that is no input never replaces. */
+/** Undefined for a property that is not an input of either kind of node. Such a property never causes a replacement. */
 function effectOf(property: string): Effect | undefined {
     return (NODE_FIELDS.controller[property] ?? NODE_FIELDS.worker[property])?.effect;
 }
 
-/** Both in today's shape and completed: at the end of a refresh `news` are the inputs in state, as an older version checked them. */
-function bagsOf(stored: Bag, given: Bag): Bags {
+/**
+ * Migrates both sides to the current schema and applies defaults. `news` needs this too: after a refresh, Pulumi passes
+ * the stored inputs, which an older release may have written.
+ */
+function comparisonOf(stored: Bag, given: Bag): Comparison {
     const olds = migratedOutputs(stored);
     const inputs = migrated(given, schemaVersionOf(stored));
     const news: Bag = { ...inputs, ...completeInputs(kindOf(inputs["role"]), inputs) };
@@ -95,14 +104,17 @@ function bagsOf(stored: Bag, given: Bag): Bags {
     return { olds, before: withTodaysDefaults(before, news), news };
 }
 
-function changesBetween({ olds, before, news }: Bags): string[] {
+function changesBetween({ olds, before, news }: Comparison): string[] {
     const names = new Set([...Object.keys(before), ...Object.keys(news)]);
     for (const internal of ["__provider", "intent", "lifecycle", STORED_MANIFEST, STORED_LIMIT]) names.delete(internal);
     const changed = [...names].filter((name) => !isSame(name, before[name], news[name]));
     return hasStaleRecord(olds, news) ? [...changed, "lifecycle"] : changed;
 }
 
-/** A controller's record in the cluster must follow its resource options (safety.md 25). State without a record needs no update. */
+/**
+ * A controller's resource options, such as `protect`, are recorded in the cluster, so changing them requires an update
+ * (safety.md 25). State without `lifecycle` needs no update.
+ */
 function hasStaleRecord({ role, lifecycle }: Bag, news: Bag): boolean {
     if (role === "worker" || lifecycle === undefined) return false;
     // Earlier releases did not record `resetsOnDestroy`, so its absence alone causes no update.
@@ -116,7 +128,7 @@ function isSame(name: string, before: unknown, after: unknown): boolean {
     return name === "installFlags" && isFlags(before) && isFlags(after) && sameFlags(before, after);
 }
 
-/** What is in a file counts, and not where the machine that runs Pulumi has it. */
+/** Drops the local `source` path of each hashed file, so that moving the source causes no diff. */
 function withoutSources(files: unknown): unknown {
     if (!isBag(files)) return files;
     const named = Object.entries(files).map(([path, file]) => {
@@ -127,47 +139,55 @@ function withoutSources(files: unknown): unknown {
     return Object.fromEntries(named) as Bag;
 }
 
-/** Not while one of them is not known yet. */
+/** False if any flag is unknown in a preview. */
 function isFlags(value: unknown): value is readonly string[] {
     return Array.isArray(value) && value.every((flag) => typeof flag === "string") && !holdsUnknown(value);
 }
 
-interface Bags {
+interface Comparison {
     readonly olds: Bag;
     readonly before: Bag;
     readonly news: Bag;
 }
 
-function replacesNode(property: string, bags: Bags): boolean {
-    if (effectOf(property) !== "replace" || isWhatRuns(property, bags)) return false;
-    if (property === "privateAddress" && !isPlaceKnown(bags)) return false;
-    return !isDeepStrictEqual(...actual(property, bags));
+function replacesNode(property: string, comparison: Comparison): boolean {
+    if (effectOf(property) !== "replace" || matchesRunningValue(property, comparison)) return false;
+    if (property === "privateAddress" && !isPeerAddressKnown(comparison)) return false;
+    return !isDeepStrictEqual(...effectiveValues(property, comparison));
 }
 
-/** A worker's address only helps to recognise its machine, and where etcd has a controller is not known without its member. */
-function isPlaceKnown({ olds, news }: Bags): boolean {
+/**
+ * `privateAddress` replaces only a controller whose etcd peer address is known: one that has a member or is joining. A
+ * worker's stored address only helps to recognise its machine.
+ */
+function isPeerAddressKnown({ olds, news }: Comparison): boolean {
     return news["role"] !== "worker" && (olds["memberId"] !== undefined || olds["status"] === "joining");
 }
 
-/** What k0s was seen to run with: the input was wrong, and the node stays where it is (safety.md 15). */
-function isWhatRuns(property: string, { olds, news }: Bags): boolean {
-    if (property === "privateAddress") return stays(firstAddress(olds["peerAddress"]), firstAddress(news[property]));
+/**
+ * Whether the new value is what k0s already uses. Such a change corrects the input, and replaces nothing (safety.md
+ * 15).
+ */
+function matchesRunningValue(property: string, { olds, news }: Comparison): boolean {
+    if (property === "privateAddress")
+        return isSetAndEqual(firstAddress(olds["peerAddress"]), firstAddress(news[property]));
     const { dataDir, kubeletRootDir } = bagOf(olds["directories"]);
     if (property === "dataDir") return dataDir !== undefined && news["dataDir"] === dataDir;
     return property === "kubeletRootDir" && kubeletRootDir !== undefined && kubeletRoot(news) === kubeletRootDir;
 }
 
-/** Both sides as the node has or would have them: to name explicitly what is so already changes no node. */
-function actual(property: string, { olds, before, news }: Bags): [before: unknown, after: unknown] {
+/** The effective old and new values, so that setting an input to the value already in use does not replace the node. */
+function effectiveValues(property: string, { olds, before, news }: Comparison): [before: unknown, after: unknown] {
     switch (property) {
-        // Without the input the node keeps what it has: its default is a matter of the machine.
+        // If the input is removed, the node keeps its name, because the default depends on the host.
         case "nodeName":
             return [olds["nodeName"], news["nodeName"] ?? olds["nodeName"]];
         case "host":
             return [firstAddress(before["host"]), firstAddress(news["host"])];
         case "privateAddress":
             return [addressOf(olds), firstAddress(news["privateAddress"]) ?? addressOf(olds)];
-        // A move of the data directory is reported under its own name.
+        // Use the old `dataDir` on both sides, so that changing it is not also reported as a change of
+        // `kubeletRootDir`.
         case "kubeletRootDir": {
             const current = before[property] ?? bagOf(olds["directories"])[property] ?? kubeletRoot(before);
             return [current, kubeletRoot({ ...news, dataDir: before["dataDir"] })];
@@ -181,7 +201,10 @@ function addressOf(olds: Bag): unknown {
     return firstAddress(olds["privateAddress"] ?? olds["peerAddress"] ?? olds["host"]);
 }
 
-/** Of two addresses, one of each family, the first; in one spelling, as another one makes no other node. */
+/**
+ * The primary address of a possibly dual-stack value, normalised so that a different spelling does not replace the
+ * node.
+ */
 function firstAddress(given: unknown): unknown {
     return typeof given === "string" ? normalAddress(given.replace(/,.*/, "")) : given;
 }
@@ -190,21 +213,23 @@ function kubeletRoot({ kubeletRootDir, dataDir }: Bag): unknown {
     return kubeletRootDir ?? `${textOf(dataDir)}/kubelet`;
 }
 
-/** The new node would be the same machine, or take the same address or name: the old one has to go first. */
-function meetsItself(olds: Bag, news: Bag): boolean {
+/**
+ * Whether the replacement has the old node's host, address or name, in which case the old node must be deleted first.
+ */
+function collidesWithOldNode(olds: Bag, news: Bag): boolean {
     const [host, privateAddress] = [firstAddress(news["host"]), firstAddress(news["privateAddress"])];
     return (
         [firstAddress(olds["host"]), addressOf(olds)].some(
-            (address) => stays(address, host) || stays(address, privateAddress),
-        ) || stays(olds["nodeName"], news["nodeName"])
+            (address) => isSetAndEqual(address, host) || isSetAndEqual(address, privateAddress),
+        ) || isSetAndEqual(olds["nodeName"], news["nodeName"])
     );
 }
 
-function stays(before: unknown, after: unknown): boolean {
+function isSetAndEqual(before: unknown, after: unknown): boolean {
     return after !== undefined && before === after;
 }
 
-/** What calls for an update whatever the inputs say. */
+/** Reasons to update even if no input has changed: recorded drift, or a status other than `ready`. */
 function reasonsInState({ status, state, drift }: Bag): string[] {
     if (Array.isArray(drift) && drift.length > 0) {
         const isRebuild = typeof state === "string" && state.startsWith("rebuild: ");
@@ -214,7 +239,7 @@ function reasonsInState({ status, state, drift }: Bag): string[] {
 }
 
 /** Names of inputs that differ, never their values: some are secrets. */
-function inWords(properties: readonly string[], { before, news }: Bags): string {
+function describeChanges(properties: readonly string[], { before, news }: Comparison): string {
     const unknown = properties.filter((property) => news[property] === UNKNOWN);
     const changed = properties
         .filter((property) => news[property] !== UNKNOWN)
@@ -225,7 +250,7 @@ function inWords(properties: readonly string[], { before, news }: Bags): string 
     ].join("; ");
 }
 
-/** The fields of an object that differ, or the whole. */
+/** The paths of the changed fields, such as `drain.timeout`, or the property itself if it is not an object. */
 function pathsBetween(property: string, before: unknown, after: unknown): string[] {
     if (!isBag(before) || !isBag(after)) return [property];
     const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];

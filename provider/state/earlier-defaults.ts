@@ -2,9 +2,9 @@ import { type Bag, isBag } from "../model/bag";
 import { ownerOf, partsOf } from "../model/owner";
 
 /**
- * Defaults that changed, with what earlier releases filled in and stored. State does not tell a default from a value that the
- * program named, so a node that has one of these must not be updated only because the package was. Add to it with each change
- * of a default; the recorded states (test/scenes/states) show what is missing.
+ * Defaults that have changed, with the values that earlier releases stored. The state does not distinguish a default
+ * from an explicit value, so without this table a package upgrade would update every node. Add an entry whenever a
+ * default changes; the tests of recorded states (test/scenes/states) reveal a missing one.
  */
 const CHANGED_DEFAULTS = [
     // 0.1.0
@@ -19,8 +19,8 @@ const CHANGED_DEFAULTS = [
 ] as const;
 
 /**
- * Stored inputs, with today's default in place of an earlier one where the program has today's. A program that moves from
- * exactly an earlier default to today's is stored with its next other change.
+ * Replaces an old default in the stored inputs with the current default, if the program has the current one. As a side
+ * effect, an explicit change of `timeouts.api` from 180 to 600 shows no diff, and is stored with the next other change.
  */
 export function withTodaysDefaults(stored: Bag, program: Bag): Bag {
     return CHANGED_DEFAULTS.reduce((inputs, { input, field, earlier, today }) => {
@@ -32,8 +32,9 @@ export function withTodaysDefaults(stored: Bag, program: Bag): Bag {
 }
 
 /**
- * The owner in state as today's, where only the parents are missing that it did not hold in 0.1.0. State of that time is known by not
- * saying the node's `origin`; later, the same difference is a node that was moved into a component.
+ * `owner` identifies a node's resource, and in 0.1.0 it lacked the types of the resource's parents. Returns the
+ * program's owner if that is the only difference, so that it causes no diff. This applies only to state from 0.1.0,
+ * which has no `origin`; in later state, the difference means that the node has moved into a component.
  */
 export function withTodaysOwner({ owner, origin }: Bag, program: Bag): unknown {
     const today = program["owner"];

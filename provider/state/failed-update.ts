@@ -15,14 +15,17 @@ export const SECRET_SIGNATURE = { "4dabf18193072939515e22adb298388d": "1b4706126
 export interface FailedUpdate {
     readonly id: string;
     readonly given: GivenInputs;
-    /** The outputs of the last success. Their inputs stay, so that the next update applies the same difference. */
+    /**
+     * The outputs of the last successful operation. They keep the old inputs, so the next update retries the same
+     * change.
+     */
     readonly outs: NodeOutputs;
     readonly drift: string;
 }
 
 /**
- * The same error, which also makes Pulumi store `drift`. After a plain error Pulumi keeps the old state, so reverting the program would
- * hide a half-changed node.
+ * Adds partial state to the error, so that Pulumi stores the failure in the `drift` output. After a plain error Pulumi
+ * keeps the old state, and reverting the program would then hide a half-changed node.
  */
 export function storingDrift(error: unknown, { id, given, outs, drift }: FailedUpdate): unknown {
     if (!(error instanceof MkeError) || outs.drift.includes(drift)) return error;
@@ -35,7 +38,10 @@ export function storingDrift(error: unknown, { id, given, outs, drift }: FailedU
     return Object.assign(error.advising(RECORDED), { id, properties: failure.properties, reasons: failure.reasons });
 }
 
-/** Pulumi encrypts an output only if the new input at its path is secret. Whether an old value was secret is unknown here. */
+/**
+ * Marks as secret every old input value in `outs` that differs from the new input. Pulumi encrypts an output only if
+ * the new input at its path is secret, and the provider cannot tell whether the old value was.
+ */
 export function withOldInputsSecret(outs: Bag, given: Bag): Bag {
     const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
     return Object.fromEntries(

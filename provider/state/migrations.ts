@@ -2,40 +2,42 @@ import { RefusedError } from "../basics/errors";
 import { type Bag, textOf } from "../model/bag";
 
 /**
- * Makes outputs of one version of their shape into those of the next. It gets what is in state, unchecked, or only the inputs
- * of that time; it must not throw for any of it, and must leave alone what has the next shape already. What only a look at
- * the host can tell stays absent until the next look.
+ * Converts stored outputs or inputs from one schema version to the next. The data is not validated, so a migration must
+ * never throw, and must leave already converted data unchanged. Fields that can only be read from the host stay absent
+ * until the host is next probed.
  */
 export type Migration = (outs: Bag) => Bag;
 
 /**
- * The way from each version of the shape to the next: the first entry leads from 1 to 2. Add one where outputs or inputs are
- * renamed or mean something else; a new one with a default needs none. Entries are never removed: state of any earlier
- * version must stay readable, `delete` may come years later.
+ * The first entry migrates version 1 to 2, and so on. Add an entry if an input or output is renamed or changes its
+ * meaning; a new field with a default needs none. Never remove an entry: a `delete` may read state that is years old.
  */
 const MIGRATIONS: readonly Migration[] = [];
 
-/** Version of the shape of the outputs, stored with them. */
+/** The current schema version, which is stored with the outputs. */
 export const SCHEMA_VERSION = 1 + MIGRATIONS.length;
 
-/** Version of outputs in state; those that do not say have the first one. */
+/** Outputs without a `schemaVersion` have version 1. */
 export function schemaVersionOf({ schemaVersion }: Bag): number {
     return typeof schemaVersion === "number" && schemaVersion >= 1 ? schemaVersion : 1;
 }
 
-/** Inputs or outputs in today's shape. `version`: theirs; inputs do not say it, but the outputs beside them do. */
+/**
+ * Migrates inputs or outputs from `version` to the current schema. Inputs have the version of the outputs stored with
+ * them.
+ */
 export function migrated(bag: Bag, version: number, migrations: readonly Migration[] = MIGRATIONS): Bag {
     return migrations.slice(version - 1).reduce((outs, migrate) => migrate(outs), bag);
 }
 
-/** The same for outputs, which say their version. */
+/** Migrates outputs from their stored `schemaVersion`, and updates that field. */
 export function migratedOutputs(outs: Bag, migrations: readonly Migration[] = MIGRATIONS): Bag {
     const version = schemaVersionOf(outs);
-    const today = 1 + migrations.length;
-    return version >= today ? outs : { ...migrated(outs, version, migrations), schemaVersion: today };
+    const current = 1 + migrations.length;
+    return version >= current ? outs : { ...migrated(outs, version, migrations), schemaVersion: current };
 }
 
-/** True for state that a later version of this package wrote: what it means is not known here. */
+/** Whether a later release wrote this state, in a schema that this release cannot interpret. */
 export function isLater(outs: Bag): boolean {
     return schemaVersionOf(outs) > SCHEMA_VERSION;
 }

@@ -10,15 +10,18 @@ import type { Lifecycle } from "../model/intent";
 
 export type { FoundOutputs, NodeStatus } from "../model/outputs";
 
-/** Outputs: the inputs under their own names (`nodeName` excepted, see below) and what was found. */
+/** A node's outputs: a copy of its inputs, plus its observed state. */
 export interface NodeOutputs extends Omit<GivenInputs, "nodeName">, FoundOutputs {
-    /** The input `nodeName`, kept apart because the output of that name is what the node is really called. */
+    /** The `nodeName` input. It is renamed because the `nodeName` output is the Node's actual name. */
     readonly requestedNodeName?: string | undefined;
     readonly lifecycle?: Lifecycle | undefined;
     readonly schemaVersion: number;
 }
 
-/** The outputs of a node with these inputs, echoed as they came: Pulumi knows secrets by their place in the program's. */
+/**
+ * The inputs keep their structure, because Pulumi marks an output as secret only if the input at the same path is
+ * secret.
+ */
 export function outputsOf(inputs: GivenInputs, found: FoundOutputs): NodeOutputs {
     const { nodeName: requestedNodeName, ...echoed } = inputs;
     return { ...echoed, ...found, requestedNodeName, schemaVersion: SCHEMA_VERSION };
@@ -29,7 +32,7 @@ export function withAddedDrift<T extends FoundOutputs>(outs: T, line: string): T
     return { ...outs, ...degraded, drift: [...outs.drift, line] };
 }
 
-/** Inputs that these outputs were made from; complete, also where an older version did not have them all. Never throws. */
+/** Recovers the inputs from stored outputs, with defaults for inputs that an older release lacked. Never throws. */
 export function inputsOf(outs: Bag | NodeOutputs): NodeInputs {
     const { requestedNodeName: nodeName, ...rest } = outs as Bag;
     return completeInputs(kindOf(rest["role"]), { ...rest, nodeName });
@@ -58,11 +61,11 @@ export function rowOf(node: { readonly owner?: unknown; readonly host?: unknown;
     };
 }
 
-/** What `create` and `update` throw when they leave something behind: Pulumi keeps the resource in state. */
+/** Thrown by a `create` or `update` that has partly succeeded, so that Pulumi keeps the resource in the state. */
 export class InitFailure extends Error {
     readonly id: string;
     readonly properties: Record<string, unknown>;
-    /** What the user sees; the engine drops `message` where there is an id. */
+    /** The messages that the user sees. The engine ignores `message` if the error has an `id`. */
     readonly reasons: readonly string[];
 
     /**

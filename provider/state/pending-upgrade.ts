@@ -45,7 +45,8 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     if (replaces.length === 0 && isOlder(to, from) && Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE))
         return;
     const hasNewRuntime = news["role"] !== "controller" && movesToContainerd2(from, to);
-    // A worker's successor is a new installation, however old the worker is. A controller's version is the cluster's.
+    // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because its
+    // version is the cluster's.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
     const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to, upgraderIn(news, to));
     const what = pathProblem ?? (hasNewRuntime ? legacyDropIn(bagOf(news["files"])) : undefined);
@@ -66,7 +67,9 @@ function targetIn({ upgrade, k0s }: Bag): unknown {
     return upgrade === "in-place" ? bagOf(k0s)["version"] : undefined;
 }
 
-/** An opt-in that is not known yet counts as given; the update decides again. */
+/**
+ * If `k0s.allowUnknownMinor` is unknown in a preview, assume that it permits the upgrade. The update checks it again.
+ */
 function upgraderIn({ role, k0s, k0sConfig }: Bag, to: string): Upgrader {
     const given = bagOf(k0s)["allowUnknownMinor"];
     const allowUnknownMinor = given === UNKNOWN ? to.slice(1).split(".", 2).join(".") : textOf(given);

@@ -5,7 +5,10 @@ import { type Bag, bagOf, textOf, UNKNOWN } from "../model/bag";
 import { unsupportedVersion, isOlder } from "../model/k0s-version";
 import type { DiffResult } from "./diff";
 
-/** For `check`. Only `adopt: "never"` proves that a new node is installed; any other host may be a member already. */
+/**
+ * For `check`: rejects a version that is too old to install. Applies only with `adopt: "never"`, because otherwise the
+ * host may already be a node and need no installation.
+ */
 export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
     if (olds["host"] !== undefined || adopt !== "never") return [];
     const { version } = bagOf(k0s);
@@ -39,7 +42,7 @@ export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResu
     }
     // A worker's version does not reveal the cluster's, and an unreachable node's may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
-    // The successor then joins at the cluster's version.
+    // With an upgrade pending, the replacement joins at the cluster's current version.
     if (news["upgrade"] === "in-place" && typeof running === "string" && isOlder(running, version)) return;
     if (diff.deleteBeforeReplace && isComparable && typeof running === "string" && version !== running) {
         throw refusal(

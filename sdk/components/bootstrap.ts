@@ -4,13 +4,16 @@ import { sdk } from "../program-sdk";
 import { inputsWithSecrets } from "../properties";
 import { bootstrapStub } from "../stub";
 
-/** What a host waits for. The bootstrap probes all hosts, so it waits for all of it. */
+/** The dependencies of one host. The bootstrap probes every host, so it depends on those of all hosts. */
 interface MachineDependencies {
     readonly triggers?: MkeControllerNodeArgs["triggers"] | undefined;
     readonly opts?: pulumi.CustomResourceOptions | undefined;
 }
 
-/** Records in the state that a control plane has had its one chance to create a cluster. Its ID is the ticket (safety.md 27). */
+/**
+ * Records in the state that a control plane has used its one permission to create a cluster, so that a later run never
+ * creates a second one. The nodes receive this resource's ID as proof of the permission (safety.md 27).
+ */
 export class Bootstrap extends sdk.dynamic.Resource {
     constructor(
         name: string,

@@ -111,19 +111,21 @@ export class MkeControlPlane extends sdk.ComponentResource {
         this.kubeconfigArgs = defined({ failover, tlsServerName });
         const inPlace = strategy === "in-place";
         const nodes = new Map<string, MkeControllerNode>();
-        // In place they are a chain; else all wait for the first, which is the last to go.
-        const before = (): MkeControllerNode[] => {
-            const made = [...nodes.values()];
-            return inPlace ? made.slice(-1) : made.slice(0, 1);
+        // With `in-place`, each node depends on the previous one, so they are replaced one at a time. Otherwise all
+        // depend on the first node, which Pulumi therefore deletes last.
+        const dependencies = (): MkeControllerNode[] => {
+            const declared = [...nodes.values()];
+            return inPlace ? declared.slice(-1) : declared.slice(0, 1);
         };
         const onMachine = (place: Controller): Controller =>
             withMachine(place, machine, {
                 parent: this,
-                dependsOn: before(),
+                dependsOn: dependencies(),
                 ...(inPlace && { deleteBeforeReplace: true }),
             });
 
-        // In place a machine waits for the nodes before it, which have to know all addresses.
+        // With `in-place`, machines are declared in the loop below: each depends on the previous node, which already
+        // needs the addresses of all hosts.
         const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
         const cluster = clusterOf(places, args);
         const limit = args.cluster?.minControllers;
@@ -166,14 +168,14 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 nodeArgs,
                 sdk.mergeOptions(own, {
                     parent: this,
-                    dependsOn: before(),
+                    dependsOn: dependencies(),
                     ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeType("controller"), key),
                 }),
             );
             nodes.set(key, node);
         }
         this.nodes = Object.fromEntries(nodes);
-        this.cluster = onceAllAreThere(cluster, [...nodes.values()]);
+        this.cluster = clusterAfterJoins(cluster, [...nodes.values()]);
         linkOutput(this.cluster, links);
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
@@ -212,28 +214,31 @@ function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean 
     return nodeName !== undefined || privateAddress !== undefined || opts?.deleteBeforeReplace === true;
 }
 
-/** The cluster as its controllers are to see it. */
+/** Builds the `cluster` input of the component's controllers. */
 function clusterOf(
     places: readonly Controller[],
     { cluster, connection = {}, strategy, onDestroy, bootstrap }: MkeControlPlaneArgs,
 ): ClusterArgs {
-    const least = strategy === "in-place" ? places.length - 1 : places.length;
+    const defaultMinimum = strategy === "in-place" ? places.length - 1 : places.length;
     const hosts = places.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own }));
     const listed = cluster?.controllers;
     return {
         controllers: hosts,
         connection,
-        minControllers: Math.max(least, 1),
+        minControllers: Math.max(defaultMinimum, 1),
         ...defined({ ...cluster }),
-        // A bootstrap must probe both.
+        // A bootstrap must probe the listed controllers as well as the hosts, to rule out an existing cluster.
         ...(bootstrap === true &&
             listed !== undefined && { controllers: lift(listed, (list) => [...new Set([...list, ...hosts])]) }),
         ...(onDestroy === "reset" && { minControllers: 1 }),
     };
 }
 
-/** Without the limit, which is a matter of the controllers alone. */
-function onceAllAreThere(
+/**
+ * The `cluster` output, which resolves after all controllers have joined. It omits `minControllers`, which only
+ * concerns controllers.
+ */
+function clusterAfterJoins(
     { minControllers: _, ...cluster }: ClusterArgs,
     nodes: readonly MkeControllerNode[],
 ): MkeControlPlane["cluster"] {

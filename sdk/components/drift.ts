@@ -2,13 +2,15 @@ import type * as pulumi from "@pulumi/pulumi";
 import type { MkeNode } from "../node";
 import { sdk } from "../program-sdk";
 
-/** What the last look found at these nodes, each sentence after the name of its Node. */
+/** Combines the `drift` outputs of these nodes into one list, with entries of the form `<Node name>: <difference>`. */
 export function driftOf(nodes: Readonly<Record<string, MkeNode>>): pulumi.Output<readonly string[]> {
-    const found = Object.values(nodes).map(({ nodeName, drift }) => sdk.all([nodeName, drift]).apply(inWords));
-    return sdk.all(found).apply((drifts) => drifts.flat());
+    const perNode = Object.values(nodes).map(({ nodeName, drift }) =>
+        sdk.all([nodeName, drift]).apply(prefixWithNodeName),
+    );
+    return sdk.all(perNode).apply((drifts) => drifts.flat());
 }
 
-/** Mocks of a test may answer no drift. */
-function inWords([nodeName, drift = []]: [string, (readonly string[])?]): string[] {
-    return drift.map((sentence) => `${nodeName}: ${sentence}`);
+/** `drift` may be undefined in a unit test that uses Pulumi's mocks. */
+function prefixWithNodeName([nodeName, drift = []]: [string, (readonly string[])?]): string[] {
+    return drift.map((difference) => `${nodeName}: ${difference}`);
 }

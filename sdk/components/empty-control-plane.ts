@@ -1,4 +1,8 @@
-/** A control plane without hosts has no node through which the provider could tell its `up` from a `destroy` (safety.md 29). */
+/**
+ * Guards against an accidentally empty `hosts`, which would delete every controller. The check runs in the program:
+ * with no node declared, the provider sees only deletes and cannot tell `pulumi up` from `pulumi destroy` (safety.md
+ * 29).
+ */
 import type * as pulumi from "@pulumi/pulumi";
 import { messageOf, RefusedError } from "../../provider/basics/errors";
 import { END_DELIBERATELY } from "../../provider/model/refusals";
@@ -21,7 +25,10 @@ export function requireNamedControllers(name: string, controllers: unknown): voi
     });
 }
 
-/** Fails the run unless the cluster confirms that enough controllers stay. A preview and a test with mocks ask nothing. */
+/**
+ * Fails the run unless the cluster confirms that enough other controllers remain. Skipped in previews and under
+ * Pulumi's mocks.
+ */
 export function confirmOtherControllers(
     component: pulumi.Resource,
     name: string,

@@ -61,7 +61,7 @@ export interface Machine {
  */
 export type MakeMachine = (name: string, options: MachineOptions, key: string) => Machine;
 
-/** A host with what is known of it in any case, and `name`, that of its node's resource. */
+/** A normalised entry of `hosts`: its settings, key and address, and the `name` of its node resource. */
 export type Place<Inputs> = HostArgs<Inputs> & {
     readonly key: string;
     readonly name: string;
@@ -76,7 +76,10 @@ export function placesIn<Inputs extends object>(component: string, hosts: Hosts<
     });
 }
 
-/** The host with what its machine tells of itself, where the component makes it. */
+/**
+ * Calls the `machine` callback, if any, and merges the address, triggers and dependencies that it returns into the
+ * entry.
+ */
 export function withMachine<P extends Place<object>>(
     place: P,
     machine: MakeMachine | undefined,
@@ -97,36 +100,43 @@ export function withMachine<P extends Place<object>>(
         );
     }
     declareMachine(options.parent, place.name, defined({ nodeName, privateAddress, labels }));
-    if (triggers === undefined && (host === undefined || typeof host === "string")) throw unnoticed(place.name);
+    if (triggers === undefined && (host === undefined || typeof host === "string"))
+        throw untrackedMachineError(place.name);
     return { ...place, ...defined({ host, triggers }), opts: sdk.mergeOptions(place.opts, defined({ dependsOn })) };
 }
 
-/** The host on its machine, which must have the address that the others were told before it was made. */
-export function inItsPlace<P extends Place<object>>(place: P, made: P): P {
-    if (made.host === place.host) return made;
-    const host = sdk.all([place.host, made.host]).apply(([told, own]) => addressInPlace(place.name, told, own));
-    return { ...made, host };
+/**
+ * For the `in-place` strategy: checks that the created machine has the address listed in `hosts`, which the other
+ * controllers have already been given.
+ */
+export function inItsPlace<P extends Place<object>>(place: P, created: P): P {
+    if (created.host === place.host) return created;
+    const host = sdk.all([place.host, created.host]).apply(([listed, own]) => addressInPlace(place.name, listed, own));
+    return { ...created, host };
 }
 
-/** Where a name leads is not known here. Mocks of a test may answer no address. */
-export function addressInPlace(name: string, told: string, own = told): string {
-    const isDnsName = isIP(told) === 0 && told.includes(".");
-    if (isDnsName || normalAddress(told) === normalAddress(own)) return own;
+/**
+ * Returns the machine's address, or throws if it differs from the listed one. A listed DNS name is accepted without
+ * resolving it. Under Pulumi's mocks, the machine may have no address.
+ */
+export function addressInPlace(name: string, listed: string, own = listed): string {
+    const isDnsName = isIP(listed) === 0 && listed.includes(".");
+    if (isDnsName || normalAddress(listed) === normalAddress(own)) return own;
     throw new ProgramError({
-        what: `the machine of the node ${JSON.stringify(name)} has the address ${own}, but \`hosts\` has ${told}`,
+        what: `the machine of the node ${JSON.stringify(name)} has the address ${own}, but \`hosts\` has ${listed}`,
         advice: 'With the strategy "in-place", list the addresses of the machines in `hosts`: the other controllers need them in advance.',
     });
 }
 
 /** Pulumi would destroy the machine without any change to its node's inputs. */
-function unnoticed(name: string): ProgramError {
+function untrackedMachineError(name: string): ProgramError {
     return new ProgramError({
         what: `the node ${JSON.stringify(name)} would not be removed from the cluster before its machine is replaced`,
         advice: "Make `machine` return a value that changes with the instance: `triggers: [instance.id]`, or its address as `host`.",
     });
 }
 
-/** `Array.isArray` makes `any` of a read-only list. */
+/** `Array.isArray` alone would narrow a read-only array to `any[]`. */
 function isList<Inputs>(hosts: Hosts<Inputs>): hosts is readonly string[] {
     return Array.isArray(hosts);
 }

@@ -1,4 +1,7 @@
-/** Checks what only a component sees: its own inputs and all names. The provider checks the values that reach a node. */
+/**
+ * Validates a component's own inputs, and the names of the inputs that it passes to its nodes. The provider's `check`
+ * validates the values of the latter.
+ */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
 import { controllerCount } from "../../provider/inputs/connection-schema";
@@ -20,9 +23,9 @@ import { whenKnown } from "../lift";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 
-const passes: Shape = (value) => value;
+const acceptAny: Shape = (value) => value;
 
-/** The component needs the value while it declares its nodes. */
+/** Rejects a Promise or an Output, for a value that the component needs while it declares its nodes. */
 function plain(shape: Shape): Shape {
     return (value, at, report) => {
         if (!isPending(value)) return shape(value, at, report);
@@ -31,7 +34,7 @@ function plain(shape: Shape): Shape {
     };
 }
 
-/** The provider checks the value once it is known. */
+/** Skips a Promise or an Output. The provider validates the value once it has resolved. */
 function unlessPending(shape: Shape): Shape {
     return (value, at, report) => (isPending(value) ? value : shape(value, at, report));
 }
@@ -65,21 +68,21 @@ export function validMinimum(name: string, limit: pulumi.Input<number> | undefin
     }) as typeof limit;
 }
 
-const OF_THE_ENTRY = { name: "`nodeName`, or the key", key: "the key in `hosts`" };
+const IGNORED_ENTRY_FIELDS = { name: "`nodeName`, or the key", key: "the key in `hosts`" };
 
 /** Inputs that the component sets for its nodes, and what to use instead. Earlier releases ignored them silently. */
 const IGNORED: Readonly<Record<NodeKind, Readonly<Record<"component" | "host", Bag>>>> = {
     controller: {
         component: { host: "`hosts`", onLastController: "`onDestroy`" },
-        host: { cluster: "the component's `cluster`", onLastController: "`onDestroy`", ...OF_THE_ENTRY },
+        host: { cluster: "the component's `cluster`", onLastController: "`onDestroy`", ...IGNORED_ENTRY_FIELDS },
     },
-    worker: { component: { host: "`hosts`" }, host: OF_THE_ENTRY },
+    worker: { component: { host: "`hosts`" }, host: IGNORED_ENTRY_FIELDS },
 };
 
 function nodeFields(kind: NodeKind): Fields {
     const names = Object.keys(NODE_FIELDS[kind]).filter((name) => name !== "owner");
     return {
-        ...Object.fromEntries(names.map((name) => [name, { shape: passes }])),
+        ...Object.fromEntries(names.map((name) => [name, { shape: acceptAny }])),
         ...(kind === "controller" && { allowSkippedRemoval: { shape: plain(bool) } }),
     };
 }
@@ -87,13 +90,13 @@ function nodeFields(kind: NodeKind): Fields {
 const OWN_FIELDS: Readonly<Record<NodeKind, Fields>> = {
     controller: {
         onDestroy: { shape: plain(oneOf("fail", "reset")) },
-        bootstrap: { shape: passes },
+        bootstrap: { shape: acceptAny },
         kubeconfigFailover: { shape: unlessPending(bool) },
-        kubeconfigTlsServerName: { shape: passes },
+        kubeconfigTlsServerName: { shape: acceptAny },
     },
     worker: {
         maxUnavailable: { shape: unlessPending(maxUnavailable) },
-        cluster: { shape: passes, required: "is required, for example the `cluster` output of an MkeControlPlane" },
+        cluster: { shape: acceptAny, required: "is required, for example the `cluster` output of an MkeControlPlane" },
     },
 };
 
@@ -114,12 +117,12 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     };
     plain(object(fields, hints))(args, "", report);
     if (kind === "worker" && given["strategy"] === "in-place")
-        plain(passes)(given["maxUnavailable"], "maxUnavailable", report);
-    requireNone(problems, name);
+        plain(acceptAny)(given["maxUnavailable"], "maxUnavailable", report);
+    throwIfInvalid(problems, name);
     reportIgnored(given, IGNORED[kind].component, "", ignore);
 }
 
-/** For the component of other languages. Its parts check their own inputs. */
+/** Validates the inputs of `Cluster`, the multi-language component. Its control plane and pools validate their own. */
 export function validateCluster(name: string, args: unknown): void {
     const problems: string[] = [];
     const pools: Shape = (value, at, report) => {
@@ -128,16 +131,16 @@ export function validateCluster(name: string, args: unknown): void {
         return anObject(value, at, report);
     };
     const fields: Fields = {
-        ...Object.fromEntries(["connection", "k0s", "upgrade"].map((shared) => [shared, { shape: passes }])),
+        ...Object.fromEntries(["connection", "k0s", "upgrade"].map((shared) => [shared, { shape: acceptAny }])),
         controlPlane: { shape: plain(withHostOptions), required: "is required" },
         pools: { shape: plain(pools) },
         exportKubeconfig: { shape: plain(bool) },
     };
     object(fields)(args, "", (property, reason) => problems.push(`\`${property}\` ${reason}`));
-    requireNone(problems, name);
+    throwIfInvalid(problems, name);
 }
 
-/** The options of a host that other languages express differently. */
+/** Validates each host's `dependsOn` and `ignoreChanges`, which other languages pass as ordinary inputs. */
 function withHostOptions(group: unknown, at: string, report: Report): unknown {
     const known = (value: unknown): Bag => (isPending(value) ? {} : bagOf(value));
     for (const [key, host] of Object.entries(known(bagOf(group)["hosts"]))) {
@@ -151,17 +154,18 @@ function withHostOptions(group: unknown, at: string, report: Report): unknown {
     return anObject(group, at, report);
 }
 
-function requireNone(problems: readonly string[], name: string): void {
+function throwIfInvalid(problems: readonly string[], name: string): void {
     if (problems.length > 0)
         throw new ProgramError({ what: `invalid inputs of ${JSON.stringify(name)}: ${problems.join("; ")}` });
 }
 
 function hostsShape(kind: NodeKind, ignore: Report): Shape {
-    const own = { opts: { shape: plain(anObject) }, name: { shape: passes }, key: { shape: passes } };
+    const own = { opts: { shape: plain(anObject) }, name: { shape: acceptAny }, key: { shape: acceptAny } };
     const settings = object({ ...nodeFields(kind), ...own }, hints);
     const entry = (key: string, value: unknown, at: string, report: Report): void => {
         if (typeof value === "string" || isPending(value)) return;
-        // A lookup that found nothing must not turn the key into the address, unless the key is one.
+        // The address defaults to the key. But `{ c1: undefined }` is probably a failed lookup, so an undefined value
+        // is accepted only if the key looks like an address.
         const isAddress = isIP(key) !== 0 || key.includes(".");
         if (isMissing(value) && isAddress) return;
         if (!isBag(value)) return report(at, `must be an address or an object, got ${typeOf(value)}`);

@@ -58,13 +58,14 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         const inPlace = strategy === "in-place";
         const listed = placesIn(name, hosts);
         const nodes: [string, MkeWorkerNode][] = [];
-        // In place, the workers form `maxUnavailable` chains, and each machine waits for the node before it.
+        // With `in-place`, the workers form `maxUnavailable` dependency chains. Each machine depends on the previous
+        // node in its chain, which limits how many are replaced at once.
         const chains = inPlace ? unavailableLimit((maxUnavailable ?? 1) as number | string, listed.length) : Infinity;
-        const before = (): MkeWorkerNode[] => [nodes[nodes.length - chains]?.[1] ?? []].flat();
+        const dependencies = (): MkeWorkerNode[] => [nodes[nodes.length - chains]?.[1] ?? []].flat();
         const onMachine = (place: Place<WorkerInputs>): Place<WorkerInputs> =>
             withMachine(place, machine, {
                 parent: this,
-                dependsOn: before(),
+                dependsOn: dependencies(),
                 ...(inPlace && { deleteBeforeReplace: true }),
             });
         const places = inPlace ? listed : listed.map(onMachine);
@@ -83,19 +84,22 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(place) : place;
             const options = sdk.mergeOptions(own, {
                 parent: this,
-                dependsOn: before(),
+                dependsOn: dependencies(),
                 ...inheritedAliases({ name, type: POOL_TYPE, opts }, nodeType("worker"), key),
             });
             nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
         }
-        if (places.length === 0) void warnIfUnseen(name);
+        if (places.length === 0) void warnOfEmptyPool(name);
         this.nodes = Object.fromEntries(nodes);
         this.drift = driftOf(this.nodes);
     }
 }
 
-/** Without any node in the program, the provider is not called, and nothing tells whether the pool had workers. */
-async function warnIfUnseen(name: string): Promise<void> {
+/**
+ * Warns in a preview that an empty pool removes its workers. If the program declares no node at all, the preview never
+ * calls the provider, which therefore cannot warn.
+ */
+async function warnOfEmptyPool(name: string): Promise<void> {
     if (!(await isDeclaredAlone()) || !sdk.runtime.isDryRun()) return;
     await sdk.log.warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
 }

@@ -7,8 +7,9 @@ const SEGMENT = /\.?([^.[]+)|\["((?:[^"\\]|\\.)*)"\]|\[(\*|\d+)\]/gy;
 const SET_BY_COMPONENTS = ["cluster", "owner", "pool", "onLastController"];
 
 /**
- * The part of `path` that names an input of the host at `place`, such as `["pools", "web", "hosts", "a"]`. A path may start that input
- * at the host, at its pool or control plane, or at the cluster.
+ * Converts a path in the cluster's `ignoreChanges` to a path in one node's inputs, or returns undefined if it does not
+ * apply. `place` locates the host. For `["pools", "web", "hosts", "a"]`, the paths `pools.web.hosts.a.k0s`,
+ * `pools.*.k0s` and `k0s` all give `k0s`.
  */
 export function ignoredInput(path: string, place: readonly string[]): string | undefined {
     const segments = [...path.matchAll(SEGMENT)];

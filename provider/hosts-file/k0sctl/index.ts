@@ -47,7 +47,8 @@ export function listK0sctl(
         root.error("this mkectl hosts file has no roles, like the one for an MKE 3 upgrade; add role to each host");
     }
 
-    // Only in a generated program: through `hostsFromFile`, new inputs would show up as changes of existing nodes.
+    // Only `convert` translates `spec.options`. In `hostsFromFile`, the added inputs would show up as changes to
+    // existing nodes.
     const withOptions = format === "k0sctl" && local.deferred === true ? readOptions(spec.child("options")) : undefined;
     const metadata = root.child("metadata");
     const others = allowsFlat ? [] : spec.remaining().filter(({ isSet }) => isSet);

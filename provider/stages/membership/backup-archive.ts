@@ -33,14 +33,19 @@ export function isMembershipChange(change: BackupMoment["change"]): boolean {
     return change === "add" || change === "remove";
 }
 
-function inName(change: BackupMoment["change"]): string {
+function fileNamePart(change: BackupMoment["change"]): string {
     return change === "destroy" ? "remove" : change;
 }
 
 /** What a backup needs of an operation. */
-type BackedUp = Pick<Operation, "cluster" | "log" | "nodeName"> & { readonly inputs: Pick<NodeInputs, "backup"> };
+type BackupOperation = Pick<Operation, "cluster" | "log" | "nodeName"> & {
+    readonly inputs: Pick<NodeInputs, "backup">;
+};
 
-/** A backup that stays on the helper: `<time>-<node>-<before|after>-<add|remove>.tar.gz`, the helper's time. */
+/**
+ * Takes a backup and leaves it on the helper: the controller through which the operation accesses the cluster. The name
+ * is `<time>-<node>-<before|after>-<change>.tar.gz`, by the helper's clock.
+ */
 export async function backUpOnHelper(
     operation: Operation,
     moment: BackupMoment,
@@ -64,7 +69,7 @@ export function describeArchive({ host, path, size }: StoredArchive): string {
  * nodes", plus time and node: `<time>-<node>-<add|remove>.tar.gz.age`, prefixed with `post_` after the change.
  */
 export async function backUpToDirectory(
-    operation: BackedUp,
+    operation: BackupOperation,
     moment: BackupMoment,
     directory: string,
     deadline: Deadline,
@@ -76,15 +81,15 @@ export async function backUpToDirectory(
     try {
         await local.requireSpace(archive.size);
         const { content } = await cluster.helper.openFile(archive.path, deadline);
-        const proven = new ChecksumVerifier(archive, cluster.helper.address);
+        const verified = new ChecksumVerifier(archive, cluster.helper.address);
         // Both streams may fail before they are read. The reader still sees the failure.
-        proven.on("error", () => undefined);
-        pipeline(content, proven).catch(() => undefined);
+        verified.on("error", () => undefined);
+        pipeline(content, verified).catch(() => undefined);
         const name = localName(moment, nodeName, inputs.backup, new Date());
         const { passphrase } = inputs.backup;
         const path = await local.put(
             name,
-            passphrase === undefined ? proven : await encryptWithPassphrase(proven, passphrase),
+            passphrase === undefined ? verified : await encryptWithPassphrase(verified, passphrase),
         );
         return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
@@ -94,7 +99,7 @@ export async function backUpToDirectory(
 }
 
 async function makeArchive(
-    { cluster, log, nodeName }: BackedUp,
+    { cluster, log, nodeName }: BackupOperation,
     { when, change, newBundles }: BackupMoment,
     retention: Pick<BackupRequest, "keep" | "spare">,
     deadline: Deadline,
@@ -106,7 +111,7 @@ async function makeArchive(
             k0sPath: helperFacts.k0sPath,
             dataDir: helperFacts.dataDir,
             directory: BACKUP_DIRECTORY,
-            name: `${nodeName}-${when}-${inName(change)}`,
+            name: `${nodeName}-${when}-${fileNamePart(change)}`,
             ...retention,
             files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
@@ -123,7 +128,7 @@ async function makeArchive(
 function localName({ when, change }: BackupMoment, nodeName: string, backup: BackupInputs, now: Date): string {
     const time = now.toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const prefix = when === "after" ? "post_" : "";
-    return `${prefix}${time}-${nodeName}-${inName(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
+    return `${prefix}${time}-${nodeName}-${fileNamePart(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
 }
 
 /** Passes an archive through, and fails at its end unless the checksum matches the helper's. */

@@ -8,8 +8,9 @@ import { describeArchive } from "./backup-archive";
 const REACH_LIMIT = 20_000;
 
 /**
- * Copies the run's first backup to the helper of a removal. The helper outlives that removal, and its own removal passes the archive
- * on, so the archive ends up on a controller that stays. If the copy fails, the removal's own backup, `fallback`, takes its place.
+ * Keeps the first backup of a Pulumi run available while controllers are removed. Each removal copies the archive to
+ * its helper: the remaining controller through which it accesses the cluster. If that controller is removed later, the
+ * archive is copied again. If a copy fails, `fallback`, this removal's own backup, is kept instead.
  */
 export async function handOverFirstBackup(
     operation: Operation,

@@ -22,8 +22,9 @@ const BEFORE = "pre-operation backup";
 type Change = Exclude<BackupMoment["change"], "backup">;
 
 /**
- * A backup of the cluster before its etcd members change (safety.md 23; MKE 4 "Add nodes", "Pre-operation backup"), taken on the
- * helper, which may be the target itself. Without it the operation does not go on. `change`: for its name.
+ * Backs up the cluster before an etcd membership change (safety.md 23; MKE 4 "Add nodes", "Pre-operation backup"). A
+ * failure aborts the operation. The backup runs on the helper: the controller through which the operation accesses the
+ * cluster, which may be the node itself. `change` appears in the archive's name.
  */
 export const backUpBefore = onlyWhere(
     isWanted,
@@ -60,7 +61,7 @@ const takeAfter = onlyWhere(
     ),
 );
 
-/** The same after the change ("Post-operation backup"); a failure is a warning. */
+/** Backs up the cluster after the change (MKE 4 "Post-operation backup"). A failure only logs a warning. */
 export const backUpAfter = action(async (operation: Operation, change: Change) => {
     try {
         await takeAfter(operation, change);
@@ -98,7 +99,10 @@ async function takeNew(operation: Operation, moment: BackupMoment, deadline: Dea
     return archive;
 }
 
-/** An archive on a controller counts only if it is on this operation's helper: any other controller may be the one that leaves. */
+/**
+ * Returns this run's previous backup if it makes a new one unnecessary. Before a removal, an archive on a controller
+ * must be on the helper, because any other controller may be the one that is removed.
+ */
 async function findReusable(
     operation: Operation,
     { when, change }: BackupMoment,

@@ -17,7 +17,10 @@ export function previousPath(binary: string): string {
     return `${binary}.pulumi-mke-previous`;
 }
 
-/** Puts the target version beside the running binary, and returns it as a source. It needs no lock, because no service uses that path. */
+/**
+ * Installs the target version next to the running binary, and returns its location so that other hosts can copy it.
+ * This needs no lock, because no service uses that path.
+ */
 export const stageUpgrade = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,

@@ -38,7 +38,10 @@ export interface ClusterUpgrade extends VersionChange {
     readonly cluster: ClusterConnection;
 }
 
-/** A join's host checks, and the known requirements of the target version. Those are also checked on `controllers`. */
+/**
+ * Runs the pre-flight checks of a join, and checks the target version's known requirements, such as cgroup v2. Those
+ * requirements are also checked on the hosts in `controllers`.
+ */
 export const checkCompatibility = stage(
     CHECKING,
     CHECK_SECONDS,
@@ -71,7 +74,10 @@ export const checkCompatibility = stage(
     },
 );
 
-/** A dependent's own plan refuses this too, but only after the controllers have restarted. */
+/**
+ * Detects a changed host name early. A worker's own update refuses it too, but only after the controllers have
+ * restarted.
+ */
 function renameProblems(host: HostFacts): string[] {
     const nodeName = markerOf(host)?.nodeName;
     if (nodeName === undefined) return [];
@@ -96,7 +102,7 @@ async function peerProblems(
         );
         return problems.map((problem) => `controller ${peer.address}: ${problem}`);
     } catch (error) {
-        // Its own upgrade repeats the check.
+        // Skip an unreachable controller: the check is repeated before that controller is upgraded.
         if (error instanceof ConnectionError || error instanceof TimeoutError) return [];
         throw error;
     }
@@ -167,7 +173,8 @@ export const validateSettings = stage(
         const flags = args.slice(1).filter((flag) => splitFlag(flag).name !== "--ignore-pre-flight-checks");
         const output = await rejection(target.installService(staged, kind, flags, deadline));
         if (output === undefined) return "accepted";
-        // For example a deleted token file, which a running node does not need.
+        // If the running version rejects the settings too, the upgrade is not the cause. For example, the token file
+        // may have been deleted, which a running node does not need.
         if ((await rejection(target.installService(binary, kind, flags, deadline))) !== undefined) {
             return withWarning("skipped: `k0s install` of the running version rejects them too");
         }

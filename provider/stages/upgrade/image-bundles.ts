@@ -10,8 +10,11 @@ import { milestone, nothingToDo } from "../stage";
 const IMPORTING = "waiting for the image import";
 
 /**
- * The node as its marker describes it, with only the image bundles among its files; undefined if it has none. No lock is needed: only
- * the marker's owner writes these files, and each write checks that the marker still has this token (safety.md 28).
+ * Builds the context for uploading a node's image bundles ahead of its upgrade. The node's identity comes from its
+ * marker file, `/etc/pulumi-mke/node.json`. Returns undefined if there is no marker or no bundle.
+ *
+ * No cluster lock is needed: only the resource that owns the host writes these files, and each write checks that the
+ * marker still has that resource's token (safety.md 28).
  */
 export function bundleReceiver(machine: Machine): Installation | undefined {
     const marker = markerOf(machine.hostFacts);

@@ -11,8 +11,9 @@ import { CHECK_SECONDS } from "../timing";
 const STAGE = "checking inherited drop-ins";
 
 /**
- * A new controller keeps the drop-ins on its host, and copies its helper's registry drop-ins. With one for containerd 1, k0s 1.36 would
- * exit after it has joined etcd.
+ * Refuses to join a controller with k0s 1.36 if it would get a containerd drop-in in containerd 1 format: k0s would
+ * exit after joining etcd. Checks the drop-ins on the host, and the registry drop-ins that a join copies from an
+ * existing controller (`cluster.helper`).
  */
 export const checkInheritedDropIns = onlyWhere(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),

@@ -23,7 +23,10 @@ export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
     return ownUnfinishedWork(nodeInCluster(operation)).includes("upgrade");
 }
 
-/** The marker lets a later run resume, and the cluster record permits mixed versions. */
+/**
+ * Records the upgrade in the host's marker file, so that a later run can resume it. For a controller, also sets the
+ * cluster annotation that permits controllers to run different versions.
+ */
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
@@ -50,7 +53,10 @@ export async function permitMixedVersions(
     await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
 }
 
-/** The cluster must report the new version too: the next node decides on that. */
+/**
+ * Waits until the host, the Node and the ControlNode report the new version. The next node's upgrade relies on those
+ * objects.
+ */
 export const verifyVersion = stage(
     VERIFYING,
     ({ timeouts }) => timeouts.ready,
@@ -72,7 +78,7 @@ async function outdatedPart(
     deadline: Deadline,
 ): Promise<string | undefined> {
     const { target, inputs, cluster, kind, nodeName, peerAddress } = operation;
-    // The facts of a join predate its member.
+    // A controller that has just joined is not in the member list, which was read before the join.
     const member = ownMember(operation) ?? { name: nodeName, peerHosts: [peerAddress] };
     if (kind === "controller" && versionOfMember(member, { controlNodes: await cluster.kube.controlNodes() }) !== to) {
         return `the ControlNode does not report ${to}`;
@@ -97,7 +103,7 @@ export const completeUpgrade = stage(
     { retriesApi: true },
 );
 
-/** Deletes the cluster's record once the controllers, without the one that was just `removed`, run one version. */
+/** Deletes the annotation that permits mixed versions once all controllers, except `removed`, run the same version. */
 export async function releaseUpgradeRecord(
     { cluster: { kube }, clusterFacts, kind }: Operation,
     removed?: Member,
@@ -106,7 +112,8 @@ export async function releaseUpgradeRecord(
     if (record === undefined) return;
     const members = clusterFacts.members.filter(({ id }) => id !== removed?.id);
     const [version, ...others] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
-    // A worker does not hold the control plane's lock, so the first controller may be about to restart.
+    // A worker does not hold the control plane's lock. If all controllers still run the old version, the first may be
+    // about to restart, so the annotation must stay.
     const mayBeStarting = kind === "worker" && version !== record.versions.at(-1);
     if (others.length === 0 && !mayBeStarting) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
 }

@@ -9,8 +9,9 @@ import { previousPath } from "./binary";
 const STAGE = "rolling back the upgrade";
 
 /**
- * k0s extracts each of its executables into `<data-dir>/bin` before it runs it (`StageExecutable` in its source). While those that
- * write persistent data are unchanged, no other version has touched that data.
+ * Records checksums that later show whether a rollback is safe. k0s extracts each executable into `<data-dir>/bin`
+ * before running it (`StageExecutable` in its source). If etcd and the other executables that write persistent data are
+ * unchanged, the new version has not touched that data.
  */
 export async function readOrigin(
     operation: HostOperation,
@@ -33,7 +34,10 @@ export async function readOrigin(
     return { version, executables };
 }
 
-/** Leaves k0s stopped if the proof depends on it: the service manager keeps restarting a failed k0s, which could succeed at any time. */
+/**
+ * A rollback across minor versions is safe only if the new version never ran. In that case this stops k0s, checks again
+ * and leaves it stopped: the service manager keeps restarting a failed k0s, which could succeed at any time.
+ */
 export const secureRollback = stage(
     "checking that the rollback is safe",
     ({ timeouts }) => timeouts.stop,

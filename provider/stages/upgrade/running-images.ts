@@ -13,7 +13,10 @@ import { readImageSettings } from "./warnings";
 
 const STAGE = "checking the image bundles";
 
-/** Only k0s's leader applies manifests, so a controller that joins at a newer version first runs the old version's system pods. */
+/**
+ * In a cluster that pulls no images, checks that a controller joining at a newer version also has the old version's
+ * image bundle. Only k0s's leader applies manifests, so the new controller first runs the old system pods.
+ */
 export const checkRunningImages = onlyWhere(
     ({ inputs }: HostOperation, _: VersionChange) =>
         runsWorkloads({ inputs }) && flagValue(inputs.installFlags, "--cri-socket") === undefined,

@@ -1,4 +1,4 @@
-/** What may go wrong after an upgrade without proving that it will. */
+/** Warnings about upgrade risks that are not certain enough to refuse the upgrade. */
 import { CONTAINERD_CONFIG, isManagedByK0s } from "../../adapters/k0s/containerd-config";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { imageSettingsOf } from "../../adapters/k0s/images";
@@ -47,7 +47,7 @@ export async function warnOfMissingImages(
     to: string,
 ): Promise<void> {
     if (!expectsKubeProxyImage(await readImageSettings(cluster))) return;
-    // kube-proxy follows the controllers, also on a worker that stays behind them.
+    // kube-proxy has the controllers' version, even on a worker that runs an older k0s.
     const { k0sVersion } = cluster.helperFacts;
     const version = isOlder(to, k0sVersion) ? k0sVersion : to;
     await Promise.all(machines.map(async (machine) => warn(machine, await imagesWarning(machine, version))));

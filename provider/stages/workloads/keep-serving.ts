@@ -13,7 +13,10 @@ import { isWaived, recoveryAdvice } from "./overrides";
 
 const STAGE = "moving replicas";
 
-/** Evicts all but one Ready pod of each such workload, and waits until one serves elsewhere. */
+/**
+ * For each workload whose Ready pods are all on this Node, evicts all but one, and waits until a replica is Ready on
+ * another Node.
+ */
 export const moveReplicas = stage(
     STAGE,
     ({ drain }) => drain.timeout,

@@ -1,4 +1,7 @@
-/** Stores each drain note in a Lease without a holder, because the note must outlive both the Node and its host. */
+/**
+ * A drain note lists a Node's workloads and their Ready counts before a drain, so that their recovery can be awaited.
+ * Each note is stored in a Lease without a holder, because it must outlive both the Node and its host.
+ */
 import { createHash } from "node:crypto";
 import type { Kube, LeaseObject } from "../../adapters/kube";
 import { ApiError } from "../../basics/errors";

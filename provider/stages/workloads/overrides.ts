@@ -1,4 +1,7 @@
-/** How a user permits an operation although it harms an application. */
+/**
+ * The overrides that let an operation continue although workloads do not recover: an explicit `drain.onFailure:
+ * "continue"`, or naming the node in `PULUMI_MKE_ACCEPT_DEGRADED`.
+ */
 import { acceptCommand } from "../../model/health";
 import { isAccepted } from "../node/node-host";
 import type { Operation } from "../operation";
@@ -7,7 +10,10 @@ export function isWaived(operation: Operation): boolean {
     return operation.handover?.continuesOnFailure === true || isAccepted(operation);
 }
 
-/** Repeats the names that this run already accepts, so that following the advice never withdraws a permission. */
+/**
+ * The command to suggest in an error. It includes the nodes that are already accepted, so that running it keeps them
+ * accepted.
+ */
 export function overrideCommand({ accepted = [], nodeName }: Operation, names: readonly string[] = [nodeName]): string {
     return acceptCommand([...accepted, ...names]);
 }

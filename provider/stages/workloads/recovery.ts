@@ -1,4 +1,7 @@
-/** Notes what serves before a drain, and waits until it serves again (safety.md 38). */
+/**
+ * Before a drain, saves a "note" in the cluster: the Node's workloads and their Ready counts. Afterwards, waits until
+ * the workloads are back at those counts (safety.md 38).
+ */
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { counted, shortList } from "../../basics/text";
 import { finalRule, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/outcomes";
@@ -71,7 +74,10 @@ export const noteWorkloads = stage(
     { retriesApi: true },
 );
 
-/** Between a removal's drain and its first irreversible step. Returns true if a workload cannot recover while the Node exists. */
+/**
+ * Waits for the workloads after a removal's drain, while the removal can still be undone. Returns true if a workload
+ * cannot recover until the Node is deleted.
+ */
 export async function awaitHandover(operation: Operation, note: DrainNote | undefined): Promise<boolean> {
     const { handover, cluster } = operation;
     if (note === undefined || handover === undefined || handover.kind === "delete-first") return false;
@@ -80,7 +86,9 @@ export async function awaitHandover(operation: Operation, note: DrainNote | unde
     return deferred.length > 0;
 }
 
-/** After the Node's deletion. The note of a node that was broken is only deleted. */
+/**
+ * Waits for the workloads after the Node is deleted. If the node was already broken, deletes its note without waiting.
+ */
 export async function awaitAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
     if (handover === undefined || !runsWorkloads(operation)) return;
@@ -96,8 +104,8 @@ export async function awaitAfterRemoval(operation: Operation): Promise<void> {
 }
 
 /**
- * Closes the notes of nodes whose removal was reverted. That is left to the last of their successors to leave, because an evicted pod
- * may be stuck on one of them until then.
+ * Waits for the workloads of nodes whose replacement the user has reverted, and deletes their notes. This happens only
+ * when the last of the replacement nodes is removed, because an evicted pod may be stuck on one of them until then.
  */
 export async function awaitReverted(operation: Operation): Promise<void> {
     const {
@@ -135,12 +143,18 @@ export async function awaitReturn(operation: Operation, isRequired: boolean): Pr
     }
 }
 
-/** At the end of a join. The repair of a broken node is not held up: its workloads may need another node that is down. */
+/**
+ * At the end of a join, waits for the workloads of the node that it replaces. The rebuild of a broken node only warns,
+ * because its workloads may need another node that is down.
+ */
 export function awaitPredecessor(operation: Operation): Promise<void> {
     return awaitReturn(operation, operation.progress.origin !== "rebuilt");
 }
 
-/** Returns the shortfalls that the rule defers. A workload that has recovered once is not read again. */
+/**
+ * Waits for the workloads in the note. Returns the unrecovered workloads that `rule` postpones until the Node is
+ * deleted. A workload that has recovered once is not read again.
+ */
 const waitForWorkloads = milestone(
     WAITING,
     ({ drain }) => drain.timeout,
@@ -172,7 +186,8 @@ const waitForWorkloads = milestone(
             ...{ stage: WAITING, host: nodeName, deadline, look, interval: 1000, maxInterval: 5000 },
             topic: "workloads",
             advice: recoveryAdvice(operation),
-            // Only the wait between a removal's drain and its leave defers anything.
+            // Only the wait right after a removal's drain postpones workloads, and the removal can still be undone
+            // then.
             isReversible: rule.defers.length > 0,
         });
         const warnings = describe(shortfalls);

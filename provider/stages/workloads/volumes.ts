@@ -1,4 +1,7 @@
-/** Keeps a removal from giving up the only copy of an application's data (safety.md 38). */
+/**
+ * Keeps a node's removal from losing the only copy of an application's data (safety.md 38). A volume is "stranded" if
+ * no remaining Node can use it, such as a local volume, or a zonal disk whose zone has no other Node.
+ */
 import type { Kube } from "../../adapters/kube";
 import { RefusedError, unchanged } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -50,7 +53,7 @@ export interface Stranding {
     readonly alsoOn: readonly string[];
 }
 
-/** `leaving`: the other Nodes that do not remain. */
+/** Finds the volumes that removing this Node would strand. `leaving`: the other Nodes that are being removed. */
 export async function findStranded(kube: Kube, nodeName: string, leaving: readonly string[] = []): Promise<Stranding> {
     const pinned = (await kube.storage.volumes()).filter(
         ({ isHostPath, nodeTerms }) => isHostPath || nodeTerms.length > 0,
@@ -85,7 +88,7 @@ export const checkVolumes = stage(
             nodeName,
             leavingNames(operation.clusterFacts, inputs.owner, operation.departures()),
         );
-        // The zone of a successor that has not joined is unknown.
+        // If the replacement joins only after this removal, its zone is unknown, so only local volumes count.
         const stranded = found.stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
         const isGuarded = protectsWorkloads(handover) && handover.kind !== "shrink" && inputs.drain.enabled;
         if (isGuarded && !isWaived(operation)) await requirePermission(operation, { ...found, stranded });
@@ -96,7 +99,7 @@ export const checkVolumes = stage(
     { retriesApi: true },
 );
 
-/** A dry run does not know the Nodes that have yet to join. */
+/** The warning for a dry run. It is conditional because a Node that has yet to join may be able to use the volume. */
 export function wouldStrand(what: string): string {
     return `a removal would strand data: ${what}; by default, a replacement is refused unless a new Node can use it`;
 }
