@@ -16,8 +16,11 @@ const load = {
 };
 
 /**
- * The resource whose ID is the bootstrap ticket; its inputs are those of the first node. Only `create` issues a ticket, `diff` never
- * replaces the resource and `read` never drops it, so a stack gets one ticket (safety.md 27).
+ * Provider of the resource that permits a stack to create a new cluster. The resource's ID is the "ticket", a random ID
+ * that is valid for one bootstrap. Its inputs are those of the first controller.
+ *
+ * Only `create` issues a ticket, `diff` never replaces the resource and `read` never drops it. A stack therefore gets
+ * one ticket, and cannot create a second cluster by accident (safety.md 27).
  */
 export const bootstrapProvider: NodeProvider = {
     check(_olds, news) {

@@ -1,5 +1,6 @@
 /**
- * The way in: what Pulumi's state refers to as `require("pulumi-mke/provider")`, by these names, for as long as any state exists.
+ * Entry point of the dynamic providers. Pulumi's state contains code that calls `require("pulumi-mke/provider")` and
+ * uses these exports by name, so they must never be renamed or removed.
  */
 import { engineAddress, watchEngine } from "./basics/engine";
 import { type Bag, bagOf } from "./model/bag";
@@ -12,7 +13,7 @@ import { bootstrapProvider } from "./bootstrap-provider";
 
 watchEngine();
 
-/** One process is one run. */
+/** Pulumi starts one provider process per command, so all operations of that command share this object. */
 const run = new Run();
 
 if (engineAddress(process.argv) !== undefined) stopOnCancel(run);
@@ -21,7 +22,10 @@ export const controller: NodeProvider = nodeProvider("controller", run);
 export const worker: NodeProvider = nodeProvider("worker", run);
 export const bootstrap: NodeProvider = bootstrapProvider;
 
-/** For the resource that delivers the manifest of a run in which no node could (`sdk/unseen.ts`). */
+/**
+ * Receives the manifest, the list of all nodes that the program declares. It normally arrives in a node's hidden input
+ * `intent`. If no node can deliver it, an extra resource with this provider does (`sdk/unseen.ts`).
+ */
 export const manifest = {
     check({ intent, ...inputs }: Bag): Promise<{ inputs: Bag }> {
         run.program.declare(bagOf(intent));

@@ -17,10 +17,10 @@ import type { Run } from "./run/run";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
 import { requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
 
-/** What the operations on a real machine offer. The bags are Pulumi's own and carry `__provider` besides. */
+/** The operations that connect to hosts. Their arguments come from Pulumi, and also contain its `__provider` field. */
 export interface Operations {
     create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }>;
-    /** `{}`: gone from host and cluster. */
+    /** Returns `{}` if the node is gone from both its host and its cluster. */
     read(run: Run, id: string, outs: NodeOutputs): Promise<{ id?: string; props?: NodeOutputs }>;
     update(
         run: Run,
@@ -31,7 +31,7 @@ export interface Operations {
     remove(run: Run, outs: NodeOutputs): Promise<void>;
 }
 
-/** The methods that Pulumi calls, through the text stored with each resource. */
+/** The dynamic provider interface. Pulumi calls it through the serialised code that is stored with each resource. */
 export interface NodeProvider {
     check(olds: Bag, news: Bag): Promise<CheckResult>;
     diff(id: string, olds: Bag, news: Bag): Promise<DiffResult>;
@@ -42,12 +42,14 @@ export interface NodeProvider {
 }
 
 /**
- * The methods for one kind of node. Everything behind them is loaded when it is first needed, so that a preview loads neither SSH
- * nor Kubernetes nor etcd.
+ * Creates the provider for controllers or for workers. The operations are loaded on first use, so that a preview does
+ * not load the SSH, Kubernetes and etcd clients.
  */
 export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     const remember = (...bags: readonly Bag[]): void => run.remember(...bags.map((bag) => withLogins(bag)));
-    /** State of an earlier version as today's; it is stored so with the next thing that is. */
+    /**
+     * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
+     */
     const readable = (outs: Bag): NodeOutputs => {
         const { assertReadable, migratedOutputs } = load.migrations();
         assertReadable(outs);
@@ -63,7 +65,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             ? {}
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
-    /** The duration leaves out the wait for the node's turn. */
+    /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
     const withResultLine = async <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> => {
         const called = performance.now();
         const result = await action();
@@ -101,7 +103,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         diff: (_id, olds, news) =>
             toldOnce(nameOf(news), async () => {
                 const old = load.migrations().migratedOutputs(olds);
-                // A removal goes by the owner in state, which a rename or a move changes.
+                // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
+                // moving the resource changes `owner`, so record the settings under both values.
                 for (const owner of [olds["owner"], news["owner"]]) {
                     run.permissions.remember(kind, withLogins({ ...news, owner }));
                 }
@@ -113,7 +116,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 requireInstallableSuccessor(olds, news, result);
                 run.program.diffed(kind, old, news, result);
                 await review.diffed(kind, old, news, result);
-                // The controllers that a resource names from now on belong to its cluster. Only a worker's successor may join another.
+                // Assume that the controllers in the new inputs belong to the node's current cluster. The exception is
+                // a replaced worker, which may be moving to another cluster.
                 const mayMove = isReplaced && kind === "worker";
                 run.controllers.remember(withLogins({ ...news, clusterId: olds["clusterId"] }), mayMove);
                 if (review.isAboutToDelete(news, result))
@@ -138,7 +142,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             // A `read` that throws would abort the refresh of the whole stack.
             if (load.migrations().isLater(outs)) return leaveLater(id, outs);
             const result = await toldOnce(nameOf(outs), () => refreshed(id, outs));
-            // Otherwise the row would keep showing the last stage.
+            // Otherwise the resource's row in Pulumi's display would keep showing the last progress message.
             logOf(outs).status?.("refreshed");
             return result;
         },
@@ -170,7 +174,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     };
 }
 
-/** Literal names: each is loaded with everything behind it by the first call that needs it. */
+/** Each module is loaded by the first call that needs it. */
 const load = {
     check: () => require("./inputs/check") as typeof import("./inputs/check"),
     diff: () => require("./state/diff") as typeof import("./state/diff"),
@@ -184,7 +188,10 @@ const load = {
     delete: () => require("./operations/delete/delete") as Pick<Operations, "remove">,
 };
 
-/** Pulumi passes on what `check` returned. Hidden inputs are not echoed as outputs. */
+/**
+ * The cast is safe because Pulumi passes on what `check` returned. Drops the hidden inputs, which must not become
+ * outputs.
+ */
 function asChecked({ [STORED_MANIFEST]: _, [STORED_LIMIT]: _limit, ...inputs }: Bag): GivenInputs {
     return inputs as unknown as GivenInputs;
 }

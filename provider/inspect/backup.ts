@@ -4,7 +4,7 @@ import type { BackupInputs } from "../model/inputs";
 import { backUpToDirectory, describeArchive } from "../stages/membership/backup-archive";
 import { type Asker, throughCluster } from "./way";
 
-/** Backs a cluster up into a directory on this machine, as the operations do. Answers path and size. */
+/** Backs up a cluster into a local directory. Returns a description of the archive, with its path and size. */
 export function backUpCluster(
     inputs: LookInputs,
     backup: BackupInputs & { readonly directory: string },

@@ -4,7 +4,10 @@ import type { NodeInputs } from "../model/inputs";
 import { dryRunBootstrap } from "../operations/bootstrap/first-controller";
 import { type HostReport, refusal, unknownHost } from "./host-report";
 
-/** What `bootstrap: true` would do with these hosts in a new stack. undefined: their cluster exists, so it has no effect. */
+/**
+ * Reports what `bootstrap: true` would do with these hosts in a new stack. Returns undefined if their cluster exists or
+ * none is a controller.
+ */
 export async function inspectBootstrap(
     subjects: readonly { readonly name: string; readonly inputs: NodeInputs }[],
     timeout: number,

@@ -6,7 +6,10 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock";
 import { type ClusterReport, reportOf } from "./report";
 import { type Asker, throughCluster } from "./way";
 
-/** One look at the cluster, which changes nothing. undefined: it cannot be looked at, and is `optional`. */
+/**
+ * Reports the cluster's current state, and changes nothing. With `inputs.optional`, returns undefined instead of
+ * failing if the cluster cannot be read.
+ */
 export async function lookAtCluster(inputs: ClusterLookInputs, asker: Asker): Promise<ClusterReport | undefined> {
     try {
         return await throughCluster(inputs, asker, async (cluster, deadline) => {

@@ -8,19 +8,20 @@ import type { KubeconfigInputs } from "../inputs/functions";
 
 type Client = Pick<KubeconfigInputs, "user" | "groups" | "expiresAfter">;
 
-/** PEM. */
+/** All values are PEM-encoded. */
 export interface Credentials extends ClientCertificate {
     readonly ca: string;
 }
 
 const HOUR = 3600;
-/** Somebody else may write at the same moment; nobody does so again and again. */
+/** The write to etcd is a compare-and-swap, which can lose to another client. Repeated conflicts are unlikely. */
 const ATTEMPTS = 3;
 
 /**
- * The certificate of that client: the same for all who ask, whichever controller answers, until it is due. It is kept in etcd,
- * because k0s gives the admin another one on each controller and with each of its starts. `onlyLook`: nothing is made or
- * written; undefined: it has to be made first.
+ * Returns the client's certificate, which stays the same for all callers and controllers until it is due for renewal.
+ * It is stored in etcd, because k0s issues a different admin certificate on each controller and at each start.
+ *
+ * With `onlyLook`, nothing is issued or stored, and the result is undefined if a certificate would have to be issued.
  */
 export async function credentialsFor(
     cluster: ClusterConnection,
@@ -55,14 +56,20 @@ function issue(
     return kube.certificates.issue({ user, groups, seconds: Math.round(expiresAfter * HOUR) }, deadline);
 }
 
-/** Another life is another certificate: nobody waits for the end of a longer one. */
+/**
+ * The certificate's key in etcd. It covers `expiresAfter`, so that changing the lifetime issues a new certificate
+ * immediately.
+ */
 function nameOf({ user, groups, expiresAfter }: Client): string {
     if (user === undefined) return "kubeconfigs/admin";
     const client = JSON.stringify([user, [...new Set(groups)].sort(), expiresAfter]);
     return `kubeconfigs/${createHash("sha256").update(client).digest("hex")}`;
 }
 
-/** What cannot be read is none, and is made anew. */
+/**
+ * Parses a stored certificate and key. Returns undefined if they are malformed or do not match, so that the caller
+ * replaces them.
+ */
 export function clientIn(content: string): ClientCertificate | undefined {
     try {
         const { cert, key } = JSON.parse(content) as Partial<Record<keyof ClientCertificate, unknown>>;
@@ -74,8 +81,9 @@ export function clientIn(content: string): ClientCertificate | undefined {
 }
 
 /**
- * Whether another certificate takes its place: it is not from this cluster's CA, or half its life is over, unless the one that
- * there is instead (`next`) does not last longer. `now`: milliseconds since 1970, by the API server's clock.
+ * True if the certificate must be replaced: it is not signed by this cluster's CA, or half its lifetime has passed. In
+ * the second case it is kept if the available replacement (`next`) would expire no later. `now` is the API server's
+ * time, in milliseconds since the epoch.
  */
 export function isDue(
     cert: string,

@@ -1,4 +1,7 @@
-/** `pulumi-mke defrag`: connects to each member, and holds the control plane's lock unless a full etcd cannot store it. */
+/**
+ * `pulumi-mke defrag`: defragments each etcd member. Holds the control plane's lock (a Lease), unless etcd is too full
+ * to store it.
+ */
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
@@ -21,10 +24,13 @@ import { type Asker, openHost, throughCluster } from "./way";
 
 export type { DefragReport };
 
-/** All runs of the command count as one stack, so that one takes over the lock of another that was killed. */
+/** All runs of this command use the same lock owner, so that a new run can take over the lock of a killed run. */
 const OWNER = "pulumi-mke/cli/defrag/etcd";
 const LOCK_WAIT_SECONDS = 120;
-/** The Lease cannot be renewed while the helper's own member is defragmented, so it outlasts that by this much. */
+/**
+ * The Lease cannot be renewed while the member on the connected controller is defragmented, so it is extended by the
+ * time limit plus this margin.
+ */
 const LEASE_MARGIN_SECONDS = 120;
 const CONNECT_SECONDS = 20;
 
@@ -91,7 +97,8 @@ async function connectMembers(
     const access = results.flatMap((result) => (result.status === "fulfilled" && result.value ? [result.value] : []));
     const failures = results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : []));
     const fatal = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
-    // The helper comes first, because its member has just served a linearizable read.
+    // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
+    // linearizable read.
     const helper = access.find(({ id }) => id === cluster.helperFacts.memberId);
     if (fatal !== undefined || helper === undefined) {
         closeAll(access);

@@ -15,13 +15,13 @@ export type Foresight =
     | {
           /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`, `finish`, `remove`, `end-cluster`, `nothing`. */
           readonly does: string;
-          /** By the names that the log shows. */
+          /** The titles of the steps, as they appear in the log. */
           readonly steps: readonly string[];
           readonly notes: readonly string[];
       }
     | {
           readonly refused: string;
-          /** What was seen where, a clause each. */
+          /** The observations that led to the refusal. */
           readonly evidence: readonly string[];
           readonly advice?: string;
           /** Section of the runbook. */
@@ -29,35 +29,38 @@ export type Foresight =
       };
 
 /**
- * `as-described`: a node with nothing to mend. `drift`: an `up` would change something, `refused`: or would be refused.
- * `unknown`: it could not be looked at.
+ * The overall result for a host.
+ * - `as-described`: the node matches its inputs and needs no repair.
+ * - `drift`: `pulumi up` would change something.
+ * - `refused`: `pulumi up` would refuse the operation.
+ * - `unknown`: the inspection failed.
  */
 export type HostState = "as-described" | "drift" | "refused" | "unknown";
 
-/** What one look at a host found, and what would be done to it. It holds no secrets. */
+/** The state of a host, and what a create, update or delete would do to it. Contains no secrets. */
 export interface HostReport {
-    /** Of its resource. */
+    /** The name of the node's resource. */
     readonly name: string;
     readonly host: string;
-    /** As the file or the program has it. */
+    /** The role that the hosts file or the program specifies. */
     readonly role: Role;
     readonly state: HostState;
-    /** Why it could not be looked at; all below is absent then. */
+    /** Why the inspection failed. If set, the details of the node below are absent. */
     readonly error?: string;
-    /** True if `error` is that no controller can be used. */
+    /** True if the inspection failed because no controller could be used. */
     readonly clusterUnavailable?: true;
     readonly nodeName?: string;
-    /** The program that has the node; absent where none does. */
+    /** The stack and resource that manage the node; absent if it is unmanaged. */
     readonly owner?: Owner;
     readonly k0sVersion?: string;
     readonly machineId?: string;
-    /** etcd's, hexadecimal. */
+    /** The etcd member ID, in hexadecimal. */
     readonly memberId?: string;
-    /** Row of the table of node scenarios. */
+    /** The combination of host and Kubernetes state, as numbered in docs/node-matrix.md. */
     readonly scenario?: { readonly number: number; readonly title: string };
-    /** On its member of etcd, where the scenario asks for one. */
+    /** The state of the node's etcd membership, if the scenario depends on it. */
     readonly verdict?: string;
-    /** What differs from what it should be, a sentence each. */
+    /** The differences from the desired state, one sentence each. */
     readonly drift?: readonly string[];
     /** Conditions that will make operations fail. They do not affect `state`. Absent if there are none. */
     readonly warnings?: readonly string[];
@@ -72,7 +75,7 @@ export function unknownHost(described: Described, error: string): HostReport {
     return { ...described, state: "unknown", error };
 }
 
-/** Puts facts and decisions into words. */
+/** Converts the facts and plans of a dry run into a report. */
 export function hostReportOf(described: Described, result: DryRun): HostReport {
     const { facts, known } = result;
     const { host, nodeName } = facts;
@@ -102,7 +105,7 @@ function stateAfter(next: Foresight, drift: readonly string[]): HostState {
     return isThere && drift.length === 0 ? "as-described" : "drift";
 }
 
-/** Where the host is in the table, whatever comes of it. */
+/** Classifies the host by the decision table in docs/node-matrix.md, even if its operations would be refused. */
 function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
     const { host, cluster, nodeName } = facts;
     if (host === undefined) return {};

@@ -1,4 +1,4 @@
-/** Looks at a cluster for who is no resource: the functions of a program. Nothing here knows Pulumi. */
+/** Cluster queries behind the functions that a program calls outside any resource. Nothing here imports Pulumi. */
 export { clusterInputs, kubeconfigInputs } from "../inputs/functions";
 export { lookAtCluster } from "./cluster";
 export { kubeconfigOf } from "./kubeconfig";

@@ -18,21 +18,24 @@ import { inspectBootstrap } from "./bootstrap";
 
 export { FINDING_HELPER };
 
-/** A host to look at, and what a state knows of its node. */
+/** A host to inspect, with its node's stored outputs if it comes from a stack. */
 export interface Subject {
     readonly name: string;
     readonly inputs: NodeInputs;
     readonly state?: FoundOutputs;
 }
 
-/** What a look at hosts and their cluster found. It holds no secrets. */
+/** The result of inspecting hosts and their clusters. Contains no secrets. */
 export interface Inspection {
     readonly hosts: readonly HostReport[];
-    /** Mostly one; a stack may have nodes of several. */
+    /** Usually one entry, but a stack may have nodes in several clusters. */
     readonly clusters: readonly (ClusterReport | { readonly error: string })[];
 }
 
-/** Of a node that no program has, as far as is known. No resource is called so. */
+/**
+ * Placeholder for the organisation, project and stack of a node that comes from a hosts file. It matches no real
+ * resource.
+ */
 const NOBODY = "nobody/nothing/none";
 
 export function subjectOf({ kind, name, args }: DescribedNode): Subject {
@@ -44,7 +47,8 @@ export function subjectInStack({ name, outs }: StackNode): Subject {
 }
 
 /**
- * Looks at all of them and at their cluster side by side, and changes nothing. `told`: hears of each that was looked at.
+ * Inspects all hosts and their clusters in parallel, and changes nothing. `told` is called as each one completes, to
+ * report progress.
  */
 export async function inspect(
     subjects: readonly Subject[],
@@ -92,7 +96,7 @@ async function lookAtHost(run: Run, { name, inputs, state }: Subject, timeout: n
     }
 }
 
-/** One for each cluster that a state knows, or for all that know none. */
+/** One `cluster` input per distinct cluster ID. Hosts without an ID are assumed to share one cluster. */
 function clustersOf(subjects: readonly Subject[]): Bag[] {
     const clusters = new Map(
         subjects.map(({ inputs: { cluster }, state }) => [state?.clusterId ?? cluster.id, cluster] as const),
@@ -110,7 +114,7 @@ async function clusterFor(cluster: Bag, timeout: number): Promise<Inspection["cl
     }
 }
 
-/** How a look ends for a script; the first that holds. */
+/** The overall result, for scripts. `unknown` takes precedence over `refused`, and `refused` over `drift`. */
 export type Result = "as-described" | "unknown" | "refused" | "drift";
 
 export function resultOf({ hosts, clusters }: Inspection): Result {

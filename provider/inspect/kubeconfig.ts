@@ -13,8 +13,8 @@ import { credentialsFor } from "./credentials";
 import { type Asker, throughCluster } from "./way";
 
 /**
- * The text of a kubeconfig (secret): the same in every run. `onlyLook`: nothing is written, and undefined is a certificate that
- * has to be made first. `warn` receives warnings; default `tell`.
+ * Returns a kubeconfig, which is secret and stable between runs. With `onlyLook`, nothing is written, and the result is
+ * undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `tell`.
  */
 export function kubeconfigOf(
     inputs: KubeconfigInputs,
@@ -36,14 +36,17 @@ export function kubeconfigOf(
 }
 
 interface ServerChoice {
-    /** URL. */
+    /** The API server's URL. */
     readonly server: string;
     readonly warning?: string | undefined;
 }
 
 /**
- * `server`, else the external address, else the first listed controller. Controllers are tried in order, so any other helper
- * means that the first was skipped. Only `failover` then changes the server: a new text can replace a Kubernetes provider.
+ * Chooses the `server` input, or else the cluster's external address, or else the first listed controller.
+ *
+ * Controllers are tried in order, so if the connected controller (`helper`) is not the first, the first was unusable.
+ * Even then the server changes only with `failover`, because a changed kubeconfig can make Pulumi replace a Kubernetes
+ * provider.
  */
 async function chooseServer(
     cluster: ClusterConnection,
@@ -57,7 +60,7 @@ async function chooseServer(
     if (apiAccessOf(config) === "external" || first === undefined)
         return { server: `https://${withPort(apiServerOf(config, ""))}` };
     const { host, connection } = controllers.find((one) => inputs.failover && one.host === helper.address) ?? first;
-    // A name in the certificate may work through a proxy, even if it does not resolve here.
+    // Keep a name that is among the certificate's SANs. It may work through a proxy, even if it does not resolve here.
     const name = shareAddress([host], sansIn(config)) ? host : await serverNameOf(host, connection, deadline);
     const server = `https://${withPort({ host: name, port: apiPort })}`;
     if (host === helper.address)
@@ -72,7 +75,10 @@ async function chooseServer(
     return { server, warning };
 }
 
-/** Only warns, because a controller gets a new certificate only when k0s restarts. */
+/**
+ * Warns if the API server's certificate does not cover `name`. This is not an error, because the certificate is
+ * reissued only when k0s restarts.
+ */
 async function tlsWarning(
     { helper, helperFacts }: ClusterConnection,
     name: string,

@@ -4,33 +4,39 @@ import type { HostReport } from "./host-report";
 import type { Inspection } from "./inspection";
 import type { ClusterReport, MemberReport } from "./report";
 
-/** A node that a section of the runbook may speak of; absent is what nobody could tell. */
+/** A node that a runbook section may refer to. Fields that could not be determined are absent. */
 export interface MeantNode {
-    /** Of its Node, or of its resource. */
+    /** The name of its Node, or else of its resource. */
     readonly name?: string;
-    /** As the file has it. */
+    /** The address as given in the hosts file. */
     readonly host?: string;
-    /** Of its etcd peer, or the host. */
+    /** Its etcd peer address, or else `host`. */
     readonly address?: string;
-    /** Hexadecimal. */
+    /** The etcd member ID, in hexadecimal. */
     readonly memberId?: string;
 }
 
-/** Whom a section of the runbook may speak of in this cluster. Of several, only a person can tell which it is. */
+/**
+ * Values from this cluster for the placeholders in a runbook section's commands. If there are several candidates, the
+ * user must choose.
+ */
 export interface Meant {
-    /** Those at which the look found the topic, else all there are. */
+    /** The nodes that have the problem that the section describes; all nodes if none has it. */
     readonly nodes: readonly MeantNode[];
     /** Names of worker Nodes. */
     readonly workers: readonly string[];
     /** Addresses of all controllers. */
     readonly controllers: readonly string[];
-    /** Healthy controllers, the one that was asked first. */
+    /** Healthy controllers to run commands on, starting with the one that the inspection used. */
     readonly helpers: readonly MeantNode[];
-    /** Names of the Leases that somebody holds, or was killed with. */
+    /** Names of the lock Leases that are held, including those left by a killed run. */
     readonly locks: readonly string[];
 }
 
-/** `node`: the one that a person says it is, by any of its names. */
+/**
+ * Finds the values for the runbook section `topic`. `node` is the user's choice of node: a name, an address or a member
+ * ID.
+ */
 export function meantBy(topic: Topic, inspection: Inspection, node?: string): Meant {
     const clusters = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [] : [cluster]));
     const all = allNodes(inspection, clusters);
@@ -57,7 +63,7 @@ function allNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): Me
     return [...nodes, ...others.filter(({ memberId }) => !known.includes(memberId))];
 }
 
-/** Where the look found what the section is about. */
+/** The nodes on which the inspection found the problem `topic`. */
 function nodesWith(topic: Topic, { hosts }: Inspection, clusters: readonly ClusterReport[]): MeantNode[] {
     const ghosts = clusters.flatMap((cluster) => cluster.ghosts);
     if (topic === "ghost-member") return ghosts.map(nodeOfMember);

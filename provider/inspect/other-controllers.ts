@@ -11,7 +11,7 @@ import { throughCluster } from "./way";
 /** A control plane whose `hosts` is empty. */
 export interface EmptyControlPlane {
     readonly name: string;
-    /** The owner prefix of its nodes. */
+    /** The common prefix of its nodes' `owner` values, which identify their resources in the cluster's records. */
     readonly prefix: string;
     readonly cluster: object;
     readonly minControllers?: number | undefined;

@@ -3,7 +3,9 @@ import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
 import { shareAddress } from "../model/addresses";
 import { type Bag, bagOf, textOf } from "../model/bag";
 
-/** What a previewed run creates or replaces before it calls a function. */
+/**
+ * The controllers that are still to be created or replaced when a preview calls a function that queries the cluster.
+ */
 export interface Pending {
     /** Hosts of controller resources. */
     readonly controllers: readonly string[];

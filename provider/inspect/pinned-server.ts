@@ -3,8 +3,9 @@ import { apiAccessOf } from "../adapters/k0s/api-address";
 import { type Asker, throughCluster } from "./way";
 
 /**
- * For controllers that arrive in no meaningful order. Puts the one first that this owner's kubeconfig has used so far, for as long as it
- * is listed. A component cannot read its own state, so etcd holds that address, beside the kubeconfig's certificate.
+ * Keeps a kubeconfig's server stable if the order of the controllers can vary between runs. Moves the controller that
+ * this component (`owner`) used before to the front, as long as it is still listed. The address is stored in etcd,
+ * because a component resource cannot read its own state.
  */
 export function withPinnedServer(
     inputs: KubeconfigInputs,

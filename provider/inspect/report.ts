@@ -12,14 +12,14 @@ import type { ClusterReport, MemberReport, NodeReport, Owner } from "../model/re
 
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../model/report";
 
-/** What was asked besides. */
+/** Data for the report that `ClusterFacts` does not include. */
 export interface Besides {
     readonly leases: readonly LeaseObject[];
     readonly etcdVersion: string;
     readonly mkeVersion: string | undefined;
 }
 
-/** Puts facts and what other parts decide on them into words and plain values. */
+/** Converts the cluster's facts into the serialisable report that users see. */
 export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersion }: Besides): ClusterReport {
     const { helper, members, nodes, now } = cluster;
     const isGhost = (member: Member): boolean => whyGhost(member, cluster) !== undefined;

@@ -3,7 +3,7 @@ import { type Bag, bagOf, isBag, textOf } from "../model/bag";
 import { assertReadable, migratedOutputs } from "../state/migrations";
 import type { NodeOutputs } from "../state/outputs";
 
-/** How Pulumi marks a secret in a state. */
+/** The key with which Pulumi marks a secret in a stack export. */
 const SIGNATURE = "4dabf18193072939515e22adb298388d";
 const OURS = /^pulumi-nodejs:dynamic\/mke:(Controller|Worker)Node$/;
 
@@ -15,7 +15,7 @@ export interface StackNode {
     readonly outs: NodeOutputs;
 }
 
-/** Nodes in what `pulumi stack export --show-secrets` prints. */
+/** Parses the output of `pulumi stack export --show-secrets`, and returns its nodes except those pending deletion. */
 export function nodesInStack(text: string): StackNode[] {
     const { resources } = bagOf(bagOf(parse(text))["deployment"]);
     if (!Array.isArray(resources)) throw wrong("the input is not a stack export");
@@ -40,7 +40,7 @@ function parse(text: string): unknown {
     }
 }
 
-/** Secrets as what they are. */
+/** Recursively replaces Pulumi's secret wrappers with their plaintext values. */
 function plain(value: unknown): unknown {
     if (Array.isArray(value)) return value.map(plain);
     if (!isBag(value)) return value;

@@ -7,13 +7,19 @@ import { FINDING_HELPER } from "../cluster/agreement";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
 import type { LookInputs } from "../inputs/functions";
 
-/** Who asks, for the log, and where its lines go; default standard output. */
+/** Options of the caller. `name` prefixes its log lines, and `tell` receives them (default: standard output). */
 export interface Asker {
     readonly name: string;
     readonly tell?: (line: string) => void;
-    /** Tries again for as long as there is time, where what is in the way may pass: a controller that restarts. Default false. */
+    /**
+     * Retry connecting until the timeout if the failure may be transient, such as a restarting controller. Default
+     * false.
+     */
     readonly patient?: boolean;
-    /** The action changes the cluster, so all controllers that respond must agree on it (safety.md 1). Default false. */
+    /**
+     * The action changes the cluster, so all controllers that respond must belong to the same cluster (safety.md 1).
+     * Default false.
+     */
     readonly changes?: boolean;
 }
 
@@ -23,8 +29,8 @@ export { openHost };
 let looks = 0;
 
 /**
- * Runs the action on a cluster, through the first of its controllers that can be used. With the last action of this process the
- * connections end: no program is to be kept alive by what it has looked at.
+ * Connects to the cluster through its first usable controller, and runs the action. The SSH connections are shared, and
+ * are closed when the last running action ends, so that they do not keep the process alive.
  */
 export async function throughCluster<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: LookInputs,

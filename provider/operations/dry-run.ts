@@ -1,4 +1,7 @@
-/** Plans without applying, for `inspect` and the live preview. */
+/**
+ * Plans a node's create, update and delete against the real cluster without changing anything, for `inspect` and the
+ * live preview.
+ */
 import { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
@@ -43,21 +46,25 @@ import { editOf } from "./update/repair";
 import { dryRunRemoval } from "../pipelines/before-remove";
 import { removalOf } from "./reconcile/remove-node";
 
-/** Any token will do, because nothing is written. */
+/** Placeholder for a new node's ownership token. A dry run never writes it to the host. */
 const NEW_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
 export interface DryRun extends Forecast {
     readonly facts: Facts;
-    /** Findings that need more than the facts. */
+    /** Warnings from additional probes, which cannot be derived from `facts`. */
     readonly warnings?: readonly string[];
     /** The stages that one of the plans would run. */
     readonly stepsOf: (plan: AnyPlan) => readonly string[];
 }
 
-/** A dry run whose session is open, and whose plans have not passed their checks yet. */
+/**
+ * A dry run that is still connected to the host and the cluster. The preflight checks of its plans have not run yet.
+ */
 export interface OpenDryRun extends DryRun {
-    /** Runs the checks of a plan that write nothing. `unknown`: names of inputs whose values are substitutes. */
+    /**
+     * Runs a plan's read-only preflight checks. `unknown` names the inputs that hold placeholders for unknown values.
+     */
     readonly checksOf: (plan: ChangePlan | RemovePlan, unknown?: readonly string[]) => Promise<Findings>;
 }
 
@@ -65,20 +72,20 @@ export interface OpenDryRun extends DryRun {
 export interface DryRunOptions<T> {
     /** The stored outputs of an update; without them, the inputs count as unchanged. */
     readonly olds?: NodeOutputs;
-    /** The cluster as the operation will find it; default: as it is now. */
+    /** Predicts the cluster after the earlier operations of the run. Default: the cluster as it is now. */
     readonly project?: (facts: Facts) => ClusterFacts;
-    /** What the program has given up. Without it, no dead node is removed first. */
+    /** The nodes that the program replaces or no longer lists. If omitted, the plan removes no dead node first. */
     readonly succession?: (facts: Facts) => Succession;
     /** Runs while the session is open. */
     readonly use: (result: OpenDryRun, session: Session) => T | Promise<T>;
 }
 
-/** Waits for the host no longer than a refresh does. `state`: of the resource, if there is one. */
+/** Uses the same short connection timeout as a refresh. `state` is undefined if the node has no resource yet. */
 export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefined): Promise<DryRun> {
     return withDryRun(run, inputs, state, { use: checked });
 }
 
-/** Replaces each plan that fails a check with that refusal. */
+/** Runs the preflight checks, and replaces each plan that fails one with the reason for refusing it. */
 async function checked({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
     const check = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;

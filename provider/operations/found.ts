@@ -27,7 +27,10 @@ export async function finishOperation(operation: HostOperation, run: Run): Promi
     return found;
 }
 
-/** Reads the node afresh, through alternating helpers. If none responds, the outputs come from what the operation has verified. */
+/**
+ * Reads the outputs of a node that is ready. Retries alternate between the controller that the operation used and
+ * another controller. If neither responds in time, the outputs come from what the operation has already verified.
+ */
 export async function foundReady(operation: HostOperation, run: Run): Promise<FoundOutputs> {
     const { inputs, log } = operation;
     const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
@@ -125,14 +128,14 @@ function identity(operation: HostOperation): Omit<FoundOutputs, "status" | "stat
     };
 }
 
-/** The host key that is pinned from now on: the program's, or else the one that the host showed. */
+/** The SSH host key to pin in the state: the key in the inputs, or else the key that the host presented (`shown`). */
 export function keyToKnow({ connection, host }: NodeInputs, shown: string | undefined): string | undefined {
     const { hostKey } = connection;
     if (hostKey === ANY_KEY) return undefined;
     return hostKey === undefined ? shown : parseHostKey(hostKey, host).fingerprint;
 }
 
-/** What an earlier run found, without the inputs that are echoed beside it. */
+/** Extracts the observed values from stored outputs, which also contain a copy of the inputs. */
 export function foundIn(outs: NodeOutputs): FoundOutputs {
     const { nodeName, status, origin, state, drift, token, installedBinary } = outs;
     const { clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories } = outs;

@@ -48,7 +48,7 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {
     const { facts, plan } = await settled(session, () => gatherSharedFacts(session), decideDrift);
     const { host, cluster, nodeName } = facts;
-    // What an interrupted join left on its host is removed only together with the resource.
+    // Keep the resource of an interrupted join in the state, because only its delete cleans up the host.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
     if (!isHalfJoined && isGone(facts) && !(cluster.mke && (await isListedInMke(session, facts)))) return undefined;
     for (const warning of [...refreshWarnings(facts, plan), ...(await leftBehind(session, outs, cluster))])
@@ -70,7 +70,7 @@ async function leftBehind(session: Session, outs: NodeOutputs, cluster: ClusterF
     return leftBehindWarnings(outs, cluster, records);
 }
 
-/** MKE would install a host again that it still lists, so an interrupted removal has work left. */
+/** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */
 async function isListedInMke({ cluster, inputs }: Session, { peerAddress }: Facts): Promise<boolean> {
     return removeHost((await cluster.kube.mke.config())?.hosts, { ...inputs, peerAddress }).kind === "patch";
 }

@@ -32,7 +32,7 @@ import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, Result, step } from "./pipeline";
 import { awaitPredecessor } from "../stages/workloads/recovery";
 
-/** A dry run does not know the new member's ID. etcd never assigns this one. */
+/** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
 const NO_MEMBER_YET = 0n;
 
 /**
@@ -94,7 +94,10 @@ export const completeController = pipeline((operation: HostOperation, { id }: Me
     step(finishNode, id, installedUpgrade(operation)),
 ]);
 
-/** The program's version may have changed since the binary was installed. */
+/**
+ * The upgrade that this join performs. Undefined if the program no longer asks for the version that was installed on
+ * the host.
+ */
 function installedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): UpgradeByJoin | undefined {
     const planned = upgradeByJoin(inputs, clusterFacts);
     return planned?.to === hostFacts.binary?.version ? planned : undefined;

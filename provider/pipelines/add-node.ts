@@ -11,8 +11,9 @@ import { reconcileNode } from "./reconcile-node";
 import { correctSettings } from "./reinstall-node";
 
 /**
- * Joins a host, resumes its join, or adopts it. `controllers` check that they can reach a new controller. `given`: the settings that an
- * interrupted join used, if the program has changed them since.
+ * Joins a host, resumes its interrupted join, or adopts the node that already runs on it. `controllers` are the
+ * existing controllers, which must be able to reach a new one. `given` holds the settings that an interrupted join
+ * used, if the program has changed them since.
  */
 export const addNode = pipeline(
     (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], given?: KnownSettings) => [

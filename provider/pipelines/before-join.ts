@@ -1,4 +1,7 @@
-/** Could this host join? The join, every removal that makes room for one, the dry run and the bootstrap all use this list. */
+/**
+ * The preflight checks of a join. The same list runs in the join itself, in dry runs, before a bootstrap, and before a
+ * node is removed to make way for a new one.
+ */
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
 import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
@@ -29,14 +32,16 @@ export interface JoinContext {
     readonly controllers: readonly HostView[];
     /** etcd members that are removed before the join, so their health does not count. */
     readonly leaving?: readonly bigint[];
-    /** Receives the files that a controller copies from its helper. */
+    /** Receives the list of files that a new controller must copy from an existing controller. */
     readonly files?: Result<CopyPlan>;
 }
 
 type HostCheck = Check<Candidate, unknown, "host">;
 
 type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "write">) & {
-    /** It tries a later stage of the join, so the join itself skips it. */
+    /**
+     * The check rehearses a later step of the join. The join itself skips the check, because it performs the real step.
+     */
     readonly isTrial?: true;
 };
 
@@ -86,7 +91,10 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
     },
 ];
 
-/** A controller that joins with the next minor version of etcd needs what an upgraded one needs. */
+/**
+ * A controller that joins with the next minor version of etcd must pass the same checks as one that is upgraded in
+ * place.
+ */
 function etcdUpgrade({ inputs, clusterFacts }: HostOperation, { controllers }: JoinContext): Steps<HostOperation> {
     const upgrade = upgradeByJoin(inputs, clusterFacts);
     const etcd = upgrade && etcdStep(upgrade.from, upgrade.to);

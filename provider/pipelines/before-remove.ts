@@ -1,4 +1,7 @@
-/** Every check with which a removal can refuse. `up` runs them before any hook or drain, and a dry run those that write nothing. */
+/**
+ * The checks that can refuse a node's removal. `pulumi up` runs each at its `Moment`. A dry run runs only the read-only
+ * checks.
+ */
 import type { Findings } from "../decide/plans/findings";
 import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
@@ -16,21 +19,20 @@ import { type Check, dryRunChecks } from "./checks";
 import { on, pipeline, step, type Steps } from "./pipeline";
 import { externalServerOf } from "../adapters/k0s/api-address";
 
-/** What is left to remove of a node. */
+/** The remaining work of a node's removal. */
 export interface Removal
     extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "successor" | "member" | "resumes">> {
     /** Undefined if the host is unreachable or not owned by this resource. Only the cluster is changed then. */
     readonly host: HostOperation | undefined;
-    /** The kind in the operation's record; default `remove`. */
+    /** The operation kind that is recorded so that an interrupted run can resume. Default: `remove`. */
     readonly recordAs?: OperationRecord["kind"];
 }
 
 /**
- * When `up` runs a check.
- *
- * - `host`: before the removal counts as begun, so that it can plan again if the host has vanished.
- * - `cluster`: before the node waits for a slot.
- * - `drain`: in its drain slot, because earlier drains move pods onto the node.
+ * When `pulumi up` runs a check.
+ * - `host`: before the removal counts as begun, so that it can plan again if the host has become unreachable.
+ * - `cluster`: before the node queues behind other nodes.
+ * - `drain`: right before the node's own drain, because the drains of other nodes move pods onto it.
  * - `erase`: after the drain and `hooks.beforeStop`, right before the first irreversible step.
  */
 type Moment = "host" | "cluster" | "drain" | "erase";

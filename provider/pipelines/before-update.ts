@@ -1,4 +1,7 @@
-/** Every check with which an update can refuse. `up` runs them before any hook, drain or stop, and a dry run those that write nothing. */
+/**
+ * The checks that can refuse a node's update. `pulumi up` runs them before any hook, drain or stop. A dry run runs only
+ * the read-only checks.
+ */
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
@@ -26,14 +29,14 @@ import { checkOtherControllers } from "./restart";
 
 export interface UpgradeContext {
     readonly upgrade: Upgrade;
-    /** Other controllers that are checked along with this node, and all hosts that may run etcd. */
+    /** The other controllers that are checked along with this node. `etcd.hosts` lists all hosts that may run etcd. */
     readonly controllers: readonly HostView[];
     readonly etcd: { readonly hosts: readonly HostView[]; readonly isFirst: boolean };
-    /** Where the new binary may be copied from. Once it is staged, that is this node. */
+    /** The host to copy the new binary from. Once this node has received the binary, it becomes the source. */
     readonly source: Result<BinarySource>;
 }
 
-/** These two run when the rollout is prepared, before any node's turn. */
+/** These checks run while an upgrade is prepared, before any node is taken out of service. */
 export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<HostOperation, UpgradeContext>>> = {
     compatibility: {
         name: "compatibility with the new version",
@@ -57,7 +60,7 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
 };
 
 export interface UpdateContext extends NodeUpdate {
-    /** Set by the check of the settings. */
+    /** How the k0s service must be reconfigured. Set by the check named "the k0s settings". */
     readonly reinstall: Result<ReinstallPlan | undefined>;
 }
 
@@ -88,7 +91,8 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const deleted = changes.files ? obsoleteFiles(operation, changes.previous.files) : [];
             const isRead = plan?.config !== undefined || disrupts(sequence, "restart");
-            // The maintenance commands may create them, so they are then checked after the commands.
+            // Maintenance commands may create the files. In that case the files are checked after the commands have
+            // run.
             const mayAppear = maintenance?.from === "commands" && commands.length > 0;
             return [
                 () => requireUnused(operation, plan, deleted, commandDeadline()),
@@ -110,7 +114,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "flags",
         needs: "host",
-        // After a change of version, another binary reads them.
+        // Skip this if the version changes, because the current binary is not the one that will parse the flags.
         steps: (operation, { reinstall, upgrade, rollback }) =>
             (upgrade ?? rollback) === undefined &&
             reinstall.value?.unit &&
@@ -133,7 +137,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "the other controllers",
         needs: "cluster",
-        // An upgrade or a maintenance waits for them instead, which its plan shows.
+        // An upgrade or maintenance skips this check: its plan waits for the other controllers instead of failing.
         steps: (operation, context) => {
             const { sequence } = withComparedSettings(operation, context);
             if (hasChange(sequence, "version", "commands", "reboot")) return false;
@@ -150,7 +154,10 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     },
 ];
 
-/** Replaces the plan's estimate with what the latest comparison of the settings has found. */
+/**
+ * The plan only estimates whether new settings need a restart. This updates it with the result of comparing them on the
+ * host.
+ */
 export function withComparedSettings({ inputs }: HostOperation, context: UpdateContext): UpdateContext {
     const changes = { ...context.changes, settingsRestart: context.reinstall.value?.restart === true };
     return { ...context, changes, sequence: sequenceOf({ ...context, changes }, inputs) };
@@ -160,7 +167,10 @@ export function formerControllers({ previous }: Changes): string[] {
     return previous.cluster.controllers.map(({ host }) => host);
 }
 
-/** The binary that is about to replace the service's, unless an interrupted run has already swapped them. */
+/**
+ * The path of the binary that an upgrade or rollback will install. Undefined if an interrupted run has already moved it
+ * into place.
+ */
 async function nextBinary({ target }: HostOperation, { upgrade, rollback }: NodeUpdate): Promise<string | undefined> {
     const path = upgrade ? stagedPath(upgrade.binary) : rollback && previousPath(rollback.binary);
     return path !== undefined && (await target.exists(path, commandDeadline())) ? path : undefined;

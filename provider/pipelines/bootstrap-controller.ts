@@ -19,9 +19,12 @@ import { startService } from "../stages/service/install-service";
 import { stopService } from "../stages/service/reset-host";
 import { pipeline, Result, step } from "./pipeline";
 
-/** A dry run has neither. */
+/** Optional because a dry run passes no callbacks. */
 interface Callbacks {
-    /** Repeats the decision before the service is installed, because from then on a reboot would start it. */
+    /**
+     * Checks again that no cluster exists. Runs before the service is installed, because from then on a reboot would
+     * start k0s.
+     */
     readonly confirm?: () => Promise<void>;
     readonly onStarted?: () => void;
 }

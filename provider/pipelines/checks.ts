@@ -1,4 +1,7 @@
-/** Checks that state what they need, so that each caller runs all that it can and names the rest. */
+/**
+ * Preflight checks declare the access that they need, so that a dry run can run some and report the others as not
+ * checked.
+ */
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/plans/findings";
@@ -6,24 +9,31 @@ import type { NodeInputs } from "../model/inputs";
 import type { Staged } from "../stages/stage";
 import { pipeline, type Steps } from "./pipeline";
 
-/** Each includes the one before it. `write`: a temporary file on the host. */
+/**
+ * The access that a check needs. Each level includes the previous one. `write` means writing a temporary file on the
+ * host.
+ */
 export type Need = "host" | "cluster" | "write";
 
 export interface Check<On, Context, Needs extends Need = Need> {
-    /** Completes "not checked: …". */
+    /** Shown after "not checked: " if the check is skipped. */
     readonly name: string;
     readonly needs: Needs;
-    /** The inputs that it depends on, among those that a preview may not know yet. */
+    /** The inputs that the check depends on. A preview skips the check if any of them is unknown. */
     readonly reads?: readonly (keyof NodeInputs)[];
-    /** Another resource of the same program may set up what it looks for, such as a firewall rule or a file. */
+    /**
+     * The check tests something that another resource of the program may still create, such as a firewall rule or a
+     * file.
+     */
     readonly isExternal?: true;
     /** Returns false or undefined if the check does not apply. */
     readonly steps: (subject: On, context: Context) => Steps<On>;
 }
 
 /**
- * Runs the checks that write nothing, and returns their results instead of throwing or logging them. It continues after an external
- * check has failed, so that such a failure cannot hide a certain one. `unknown`: names of inputs whose values are substitutes.
+ * Runs the read-only checks, and returns their results instead of throwing or logging them. Stops at the first failure,
+ * unless that check `isExternal`: such a failure may go away, and must not hide a definite one. `unknown` names the
+ * inputs that hold placeholders for unknown values.
  */
 export async function dryRunChecks<On extends Staged, Context>(
     checks: readonly Check<On, Context>[],

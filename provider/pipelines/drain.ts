@@ -17,15 +17,20 @@ export function whileUnavailable(operation: Operation, run: () => Promise<void>)
 }
 
 export interface DrainOptions {
-    /** Both run in the same drain slot, so a node that is still waiting is untouched. */
+    /**
+     * Steps before (`first`) and after (`last`) the drain. Both run while the slot is held, so a queued node is
+     * untouched.
+     */
     readonly first?: Steps<Operation>;
     readonly last?: Steps<Operation>;
-    /** Receives the workloads to await. Without it, none is noted. */
+    /** Receives the workloads whose recovery the caller will wait for. If omitted, no workloads are recorded. */
     readonly note?: Result<DrainNote | undefined> | undefined;
     readonly watch?: KubeletWatch | undefined;
 }
 
-/** Cordons and drains the Node, within `drain.concurrency`. */
+/**
+ * Cordons and drains the Node while holding a slot, one of the `drain.concurrency` permits that limit parallel drains.
+ */
 export const drainInSlot = pipeline(({ inputs, held }: Operation, { first, last, note, watch }: DrainOptions) => {
     const conditions = new Result<DrainConditions>({ turn: held, watch });
     const inSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
@@ -42,7 +47,10 @@ export const drainInSlot = pipeline(({ inputs, held }: Operation, { first, last,
     return inputs.drain.enabled ? around(inSlot, [first, evict, last]) : first;
 });
 
-/** The drain of a turn. The turn awaits the workloads after its uncordon. */
+/**
+ * Drains a node for an update, and returns it to service if the drain fails. The caller waits for the evicted workloads
+ * after it has uncordoned the Node.
+ */
 export const drain = pipeline((operation: Operation) =>
     around<Operation>(
         (_, run) =>

@@ -10,8 +10,8 @@ import { resetMachine } from "./remove-worker";
 import { on, pipeline, step } from "./pipeline";
 
 /**
- * Removes the last controller, which destroys the cluster. No other controller exists, so it is its own helper (safety.md 24).
- * `onDestroyed` is called once the cluster is down and only the host remains to be reset.
+ * Removes the last controller, which destroys the cluster (safety.md 24). The cluster is accessed through this
+ * controller itself. `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
 export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void) => [
     on({ ...host, isLastController: true }, requireResettable),

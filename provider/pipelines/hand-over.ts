@@ -1,8 +1,10 @@
 /**
- * A drain can be undone; leaving etcd and a reset cannot. So the drain is the trial (safety.md 38):
+ * The order of steps that all removals share. A drain can be undone, but leaving etcd and resetting the host cannot. So
+ * the node leaves only after its workloads have recovered elsewhere (safety.md 38):
  *
- *     check → note the workloads → drain → they recover → beforeStop → check again ║ leave
- *               on a failure or Ctrl-C, return the node to service ←───────────────╝
+ * check → record the workloads → drain → wait for recovery → `hooks.beforeStop` → check again → leave
+ *
+ * A failure or Ctrl-C before "leave" returns the node to service.
  */
 import { optional } from "../basics/optional";
 import { markerOf } from "../decide/state/identity";
@@ -20,7 +22,7 @@ import { protectsWorkloads } from "../decide/workloads/outcomes";
 import { stopIfCancelled } from "../basics/cancel-scope";
 
 export interface Departure {
-    /** Hooks and the record of the removal. */
+    /** The steps before the drain: running hooks and recording that the removal has begun. */
     readonly begin: Steps<Operation>;
     readonly drains: boolean;
     readonly watch?: KubeletWatch | undefined;
@@ -39,7 +41,10 @@ export const handOver = pipeline((operation: Operation, removal: Removal, depart
     const phase = new Result<Phase>("checking");
     const enter = (next: Phase) => (): Phase => (phase.value = next);
     const note = protectsWorkloads(operation.handover) ? new Result<DrainNote | undefined>(undefined) : undefined;
-    /** Workloads that need the Node's deletion hold the next drain back until they have recovered. */
+    /**
+     * True if some workloads can recover only after the Node is deleted. The rest of the removal then keeps its slot
+     * (one of the `drain.concurrency` permits), so that the next drain waits for those workloads.
+     */
     const keepsSlot = new Result(false);
     const ifSlotKept = (isKept: boolean, steps: Steps<Operation>): Steps<Operation> =>
         pipeline<Operation>(() => keepsSlot.value === isKept && steps);
@@ -75,7 +80,7 @@ async function undo(
     { host, drains, stops, phase }: Removal & Departure & { readonly phase: Phase },
     error: unknown,
 ): Promise<unknown> {
-    // If the leave was revoked, the node still serves.
+    // If the request to leave etcd was revoked, the node is still serving, so undo `hooks.beforeStop`.
     if (phase === "leaving" && stops !== undefined) await optional(runAfterStart(stops));
     if (phase === "leaving" || phase === "left") return error;
     const isServing = operation.handover?.isServing === true;

@@ -10,7 +10,7 @@ import { pipeline, Result, type Steps } from "./pipeline";
 import { verifyRestarted, waitForRestarted } from "./restart";
 import { prepareToStop } from "./switch-version";
 
-/** Runs the commands of a maintenance (safety.md 34). */
+/** Runs the user's `maintenance.commands` on the host, for example to patch the OS (safety.md 34). */
 export const patchHost = pipeline((_: HostOperation) => [
     // A package upgrade may restart k0s or the network.
     prepareToStop,
@@ -29,7 +29,7 @@ export const rebootIfDue = pipeline(({ inputs }: HostOperation, first: Steps<Hos
     ];
 });
 
-/** The commands can take long, and another tool may uncordon the Node meanwhile. */
+/** Drains again if another tool has uncordoned the Node while the maintenance commands were running. */
 export const drainIfUncordoned = pipeline((_: HostOperation) => {
     const isUncordoned = new Result(false);
     return [isUncordoned.from(checkCordon), pipeline<HostOperation>(() => isUncordoned.value && drain)];
@@ -47,7 +47,10 @@ export const waitForHost = pipeline(({ kind }: HostOperation, onNewNode: Steps<H
     ];
 });
 
-/** With one or two controllers, there is no API through which to renew the lock while this one is down. */
+/**
+ * Extends the lock's Lease in advance. With one or two controllers, the API is down while this host is, so the Lease
+ * cannot be renewed.
+ */
 async function extendLock(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts, inputs } = operation;
     const { timeout = 0, rebootTimeout = 0 } = inputs.maintenance ?? {};

@@ -4,7 +4,10 @@ import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { pipeline, Result, step } from "./pipeline";
 
-/** Adds the host to MkeConfig and waits for MKE to scale. Empty on plain k0s. `membershipChanged`: etcd has a new member. */
+/**
+ * Adds the host to the MkeConfig object and waits for MKE to scale. Does nothing on plain k0s. `membershipChanged` is
+ * true if etcd has a new member.
+ */
 export const registerWithMke = pipeline((_: HostOperation, membershipChanged: boolean) =>
     step(updateMke, addHost, membershipChanged),
 );

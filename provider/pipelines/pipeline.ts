@@ -1,7 +1,10 @@
 import { bothEnd } from "../basics/both-end";
 import { type Action, action } from "../stages/stage";
 
-/** A stage, a pipeline, or a plain function. Plain functions have no title, so use them only for checks and bookkeeping. */
+/**
+ * A stage (a function with a title for the log), a nested pipeline, or a plain function. Plain functions have no title,
+ * so use them only for checks and bookkeeping.
+ */
 interface Step<On, Args extends readonly unknown[] = []> {
     (operation: On, ...args: Args): unknown;
     readonly titles?: Action<On, Args>["titles"];
@@ -11,8 +14,9 @@ interface Step<On, Args extends readonly unknown[] = []> {
 export type Steps<On> = Step<On> | false | undefined | readonly Steps<On>[];
 
 /**
- * Defines an operation as the list of its steps. Calling the result executes the list; `titles` is the same list for `inspect`.
- * `list` must have no side effects. It is evaluated when the pipeline is reached, so it can read the `Result` of an earlier step.
+ * Defines an operation as a list of steps. Calling the result runs the steps in order; its `titles` method names them
+ * without running them, for `inspect`. `list` must have no side effects. It is evaluated when the pipeline is reached,
+ * so it can read the `Result` of an earlier step.
  */
 export function pipeline<On, Args extends readonly unknown[] = []>(
     list: (operation: On, ...args: Args) => Steps<NoInfer<On>>,

@@ -23,7 +23,7 @@ export interface DependentUpgrade extends Preparation {
     readonly machine: Machine;
 }
 
-/** Whom the first controller checks before it restarts. */
+/** The other hosts that the first upgraded controller checks before it restarts. */
 export interface OtherHosts {
     readonly dependents: readonly DependentUpgrade[];
     /** Listed controllers. Their inputs are not known, so they receive no binary. */
@@ -32,7 +32,10 @@ export interface OtherHosts {
 
 export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
 
-/** Runs without a lock and does not affect the running k0s. No host receives a binary unless all are compatible. */
+/**
+ * Checks the hosts and copies the new binary and images to them. Runs without a lock and does not affect the running
+ * k0s. No host receives a binary unless all are compatible.
+ */
 export const prepareUpgrade = pipeline(
     (operation: HostOperation, { upgrade, changes }: NodeUpdate, { dependents, controllers }: OtherHosts) => {
         if (upgrade?.restart !== true) return [];
@@ -67,7 +70,10 @@ export const prepareUpgrade = pipeline(
     },
 );
 
-/** The same for a new controller. It has no binary to share yet, so only the hosts with a source of their own receive one. */
+/**
+ * Like `prepareUpgrade`, for a controller that joins at the new version. It has no binary to share yet, so only the
+ * hosts whose inputs specify a source receive one.
+ */
 export const prepareDependents = pipeline(
     (operation: HostOperation, change: VersionChange, dependents: readonly DependentUpgrade[]) => {
         const { cluster } = operation;
@@ -87,7 +93,10 @@ export const prepareDependents = pipeline(
     },
 );
 
-/** The first upgraded controller rolls k0s's DaemonSets to new images on every node, so no node can wait for its own turn. */
+/**
+ * Copies image bundles to all nodes now, because the first upgraded controller rolls k0s's DaemonSets to the new images
+ * on every node.
+ */
 const supplyImages = pipeline((_: Machine, machines: readonly Machine[]) => {
     const queue = new Queue(PARALLEL_COPIES);
     const copyInTurn = action((receiver: Installation) => queue.run(() => putFiles(receiver)), putFiles.titles);
@@ -96,7 +105,7 @@ const supplyImages = pipeline((_: Machine, machines: readonly Machine[]) => {
     return concurrently<unknown>(...machines.map(supply));
 });
 
-/** A refusal is never retried or mistaken for an unreachable cluster. */
+/** Rethrows a failure as a `RefusedError`, which callers neither retry nor mistake for an unreachable cluster. */
 async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void>): Promise<void> {
     try {
         await run();
@@ -112,7 +121,10 @@ async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void
     }
 }
 
-/** Only a refusal stops the rollout. After any other failure, the node's own update tries again. */
+/**
+ * Runs the steps on the nodes in parallel. A node that is unfit for the upgrade stops the rollout. Any other failure
+ * only warns, because the node's own update tries again.
+ */
 function onEach(
     dependents: readonly DependentUpgrade[],
     steps: (change: VersionChange) => Steps<Machine>,
@@ -122,7 +134,7 @@ function onEach(
         pipeline<Machine>(() => change && steps(change))(machine).catch((error: unknown) => {
             if (!(error instanceof MkeError)) throw error;
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
-            // Only the first refusal becomes the error.
+            // Log each refusal, because only the first one reaches the user as an error.
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");
             throw error;
         });

@@ -17,13 +17,18 @@ import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progres
 import { awaitReverted } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
-/** Gets a node that is being adopted running, and marks it. Never resets or removes it (safety.md 13). */
+/**
+ * Adopts an existing node: starts it if necessary, and records its owner in the marker file on the host. Never resets
+ * or removes the node (safety.md 13).
+ */
 export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
     startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
     step(repairNode, action),
-    // The baseline of an adoption is not recorded, so only an earlier turn's may stay in the marker.
+    // Do not save this baseline (the health checks that passed before the start). The marker may only keep the baseline
+    // of an earlier, interrupted update.
     () => delete operation.progress.baseline,
-    // The revert of a replacement adopts the node that the replacement had begun to remove.
+    // If the user reverts a failed replacement, the adopted node is the half-removed old one, which may still be
+    // drained.
     (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
         step(returnToService, { stopped: operation, isDrained: true }),
     markerOf(operation.hostFacts) && awaitReverted,
@@ -35,7 +40,7 @@ export function startsK0s(action: RepairAction): boolean {
     return action === "start" || action === "restart";
 }
 
-/** Applies one row of the repair table. */
+/** Starts or restarts k0s if `action` requires it, and waits for the node to become ready. */
 export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
     action === "start" && startService,
     action === "restart" && restartForNode,
@@ -43,13 +48,19 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
     (startsK0s(action) || action === "wait-ready") && waitForNode,
 ]);
 
-/** If k0s has not restarted, the kubelet still uses the API server that the probe saw. */
+/**
+ * Records the node's owner and registers it with MKE. The probed API server of its kubelet is valid only if k0s has not
+ * restarted.
+ */
 export const markExisting = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
     step(registerWithMke, isInterruptedJoin(operation)),
 ]);
 
-/** A join of ours ended after its controller was a member and before MKE heard of it: the members changed after all. */
+/**
+ * True if an earlier join was interrupted after it added the etcd member, so that MKE has yet to be scaled for the new
+ * member.
+ */
 function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostOperation): boolean {
     const record = markerOf(hostFacts)?.operation;
     const own = memberAt(clusterFacts.members, peerAddress);

@@ -28,8 +28,9 @@ import { around, pipeline, Result, step } from "./pipeline";
 import { verifyRestarted, waitForRestarted } from "./restart";
 
 /**
- * Writes new k0s settings, restarts k0s with them if necessary, and updates MkeConfig. The caller marks the node, which deletes the record
- * of this change. `stopped`: the service is enabled and started instead of restarted.
+ * Writes new k0s settings, restarts k0s with them if necessary, and updates MkeConfig. The change is recorded on the
+ * host so that an interrupted run can resume; the caller clears that record. If `stopped` is true, the service is
+ * enabled and started instead of restarted.
  */
 export const reinstallNode = pipeline(
     (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
@@ -68,12 +69,12 @@ const applyCorrection = pipeline(
         plan && [
             step(writeSettings, plan),
             isVoter(operation) ? step(restartWith, plan, false) : restartService,
-            // Its entry may have been written before the join was interrupted.
+            // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.entry && step(changeEntry, plan.entry),
         ],
 );
 
-/** The others count on it already. */
+/** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
 function isVoter(operation: HostOperation): boolean {
     const own = ownMember(operation);
     return operation.kind === "controller" && own !== undefined && own.name !== "" && !own.learner;
@@ -102,7 +103,10 @@ const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stop
     ];
 });
 
-/** A Node that was NotReady before the restart is no evidence against the new settings, so they stay. */
+/**
+ * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, its
+ * staying NotReady causes no rollback.
+ */
 const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReinstallPlan) => {
     const orRollBack = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
@@ -121,18 +125,21 @@ function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean 
     return progress.baseline?.[CHECK.ready]?.status === "ok" || nodeNamed(clusterFacts.nodes, nodeName)?.ready === true;
 }
 
-/** What precedes the restart with the old settings, and what proves that they work. */
+/** `prepare` runs before the restart with the old settings, and `verify` checks the node afterwards. */
 type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOperation) => Promise<void>>>;
 
 const WHILE_STARTING: RollbackSteps = { prepare: pipeline(() => []), verify: waitForRestarted };
 
-/** A controller's lock has been shortened again, and must outlast one more restart. */
+/** By now the lock's Lease is back at its normal duration, so a controller extends it again for the second restart. */
 const AFTER_STARTING: RollbackSteps = {
     prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && stretchLock),
     verify: pipeline((_: HostOperation) => [waitForRestarted, waitForRecovery]),
 };
 
-/** Returns `cause`, with advice that reports which settings the node has now. */
+/**
+ * Restores the old settings if the new ones may have caused the failure. Returns `cause`, with advice on which settings
+ * the node has now.
+ */
 async function rollBack(
     operation: HostOperation,
     plan: ReinstallPlan,
@@ -163,11 +170,13 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     } catch (error) {
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
-    // Reverting the program now needs no further restart. If this write fails, it costs only that restart.
+    // Record that reverting the program needs no further restart. If this write fails, the only cost is that extra
+    // restart.
     const { record } = operation.progress.marked ?? {};
     if (record?.kind === "reinstall")
         await markHost(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
-    // Pulumi reverts the first controller before it shows this one, so a controller that has recovered must not hold the others back.
+    // Clear the annotation that makes other nodes wait for this restart. If the user reverts the program, Pulumi
+    // updates the first controller before this one, and the annotation would block that update.
     if (operation.kind === "controller")
         await optional(annotateProgress(operation, { [TURN_ANNOTATIONS.restart]: null }));
     return "Its old settings were restored, and k0s runs with them.";

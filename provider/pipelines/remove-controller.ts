@@ -32,15 +32,18 @@ import { drainInSlot } from "./drain";
 import { handOver } from "./hand-over";
 import { releaseUpgradeRecord } from "../stages/upgrade/progress";
 
-/** What of a controller is left to remove: decided by the matrix, found in the facts. */
+/**
+ * The remaining work of a controller's removal. `member` is its etcd member, and `object` is k0s's EtcdMember resource
+ * for it.
+ */
 export interface ControllerRemoval
     extends
         Omit<Removal, "member" | "resumes">,
         Pick<RemovePlan, "howToLeave" | "member" | "object" | "controlNode" | "resumes"> {}
 
 /**
- * Drains a controller, removes it from etcd, deletes its objects and resets its host. The drain comes first because leaving etcd
- * stops the kubelet (observed.md 2); only broken hosts follow the other order.
+ * Drains a controller, removes it from etcd, deletes its Kubernetes objects and resets its host. The drain comes first
+ * because leaving etcd stops the kubelet (observed.md 2). Only a broken host leaves first.
  */
 export const removeController = pipeline((operation: Operation, removal: ControllerRemoval) => {
     const { held, inputs } = operation;
@@ -68,7 +71,9 @@ export const removeController = pipeline((operation: Operation, removal: Control
     });
 });
 
-/** An EtcdMember that is already marked as left needs no wait. */
+/**
+ * True if the EtcdMember is deleted at the start: the plan requires that, or k0s has already marked the member as left.
+ */
 function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
     return steps.order === "object-first" || (member === undefined && object?.joined === "False");
 }
@@ -78,7 +83,8 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
     const { member, steps } = removal;
     // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
     const hasDied = watch?.hasEnded === true;
-    // The leave protocol differs between k0s versions (observed.md 11).
+    // During an upgrade, remove the member through etcd's API, because k0s's leave protocol differs between versions
+    // (observed.md 11).
     const byId = hasDied || clusterFacts.upgrade !== undefined;
     return [
         stretchLock,
@@ -89,7 +95,8 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
         ],
         steps.order === "leave-first" && step(waitUntilMarked, removal),
         proveLock,
-        // A controller whose join at a new version failed may have left the record, although the versions never differed.
+        // A failed join at a new version may have recorded an upgrade in the cluster, even though all controllers run
+        // the same version.
         (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
         // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
         concurrently(
@@ -109,7 +116,7 @@ const leaveEtcd = pipeline((_: Operation, { host, object, steps, howToLeave }: C
     ],
 ]);
 
-/** Everything besides etcd: the service, the objects named after the node, and the host. */
+/** Stops k0s, deletes the Kubernetes objects that are named after the node, and resets the host. */
 const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, drainsNow: boolean) => {
     const { host, member, node, controlNode, object, steps } = removal;
     return [
@@ -130,7 +137,10 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, dra
     ];
 });
 
-/** If the matrix requires this wait and it fails, the removal fails with the host unchanged. */
+/**
+ * Waits for the EtcdMember to report `Joined=False`, if the plan requires it. A timeout fails the removal with the host
+ * unchanged.
+ */
 const waitUntilMarked = pipeline(
     (_: Operation, { object, steps, resumes }: ControllerRemoval) =>
         object && steps.leave === "wait-joined-false" && resumes === undefined && step(waitUntilMarkedLeft, object),

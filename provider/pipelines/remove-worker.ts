@@ -13,7 +13,8 @@ import { handOver } from "./hand-over";
 /** Drains a worker, deletes its Node and resets its host (observed.md 13). */
 export const removeWorker = pipeline((operation: Operation, removal: Removal) => {
     const { node, steps } = removal;
-    // Without k0s installed, only the marker is on the host.
+    // If k0s is not installed, there is nothing to stop or reset. `forgetMachine` below only deletes the host's
+    // ownership file.
     const host = steps.machine === "none" ? undefined : removal.host;
     return step(handOver, removal, {
         begin: [
@@ -31,14 +32,19 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
     });
 });
 
-/** Runs `hooks.beforeRemove` if the host may be changed. */
+/**
+ * Runs `hooks.beforeRemove`. If the host is unreachable or not owned by this resource, logs the skipped hooks instead.
+ */
 export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pick<Removal, "host">) =>
     host === undefined
         ? () => skippedHooks(inputs).forEach((line) => log.line(line, "quiet"))
         : on(host, runBeforeRemove),
 );
 
-/** MkeConfig lists hosts by address, so an entry stays if another machine's node has that address by now. */
+/**
+ * Removes the host from MkeConfig. Entries are keyed by address, so the entry stays if a node on another machine now
+ * has that address.
+ */
 export const deregister = pipeline(
     (
         { clusterFacts, inputs, log }: Operation,

@@ -18,7 +18,10 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
     });
 });
 
-/** The node itself, and workers: a broken one is no reason to leave the controllers as they are. */
+/**
+ * The Nodes that the health check ignores: this node and all workers. A broken worker must not block a controller's
+ * restart.
+ */
 function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
     const workers = nodes.filter(({ addresses }) => !shareAddress(addresses, peers));
@@ -26,8 +29,9 @@ function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperatio
 }
 
 /**
- * A controller is awaited even if the engine has exited: with one or two controllers, a failed start leaves no API through which a
- * later run could roll back. A worker's k0s responds even if its kubelet cannot start.
+ * Waits for k0s after a restart. For a controller, the wait continues even if Pulumi has exited: with one or two
+ * controllers, a failed start leaves no API through which a later run could roll back. For a worker, it also waits for
+ * the kubelet, because k0s responds even if the kubelet cannot start.
  */
 export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
     kind === "controller" ? seeServiceUp : [waitForService, waitForKubelet],

@@ -31,12 +31,18 @@ import { around, concurrently, on, pipeline, step, type Steps } from "./pipeline
 
 const PARALLEL_WORKERS = 20;
 
-/** Leaves a surviving controller blank, with its etcd data and keys kept outside the data directory. */
+/**
+ * Stops and resets a surviving controller of the old cluster. Its etcd data and keys are first saved outside the data
+ * directory.
+ */
 export const fenceController = pipeline((_: Machine) => [stopService, keepEtcdData, resetHost, cleanFolders]);
 
 export const checkTarget = pipeline((_: Restoration) => [checkFiles, checkArchivedFiles]);
 
-/** Everything that can fail for lack of a file or a binary. On a blank target, it runs before any survivor is fenced. */
+/**
+ * Copies files and the k0s binary to the target, the host that receives the backup. If the target is blank, this runs
+ * before any controller is fenced, so that a missing file fails the restore early.
+ */
 export const prepareTarget = pipeline(({ plan }: Restoration) => [
     checkTarget,
     runBeforeAdd,
@@ -67,7 +73,10 @@ export const restoreController = pipeline((restoration: Restoration) => [
     step(recordLostHosts, restoration.plan.lost.flat()),
 ]);
 
-/** A worker that fails does not stop the others. */
+/**
+ * Points each worker at the restored controller, or removes it if the plan requires that. A worker that fails does not
+ * stop the others.
+ */
 export const restoreWorkers = pipeline((restoration: Restoration, machineFor: (node: ProbedNode) => Machine) => {
     const { workers, revertedWorkers, resetWorkers, blankWorkers } = restoration.plan;
     // Two queues, because a worker's pods may depend on a worker that is not redirected yet.

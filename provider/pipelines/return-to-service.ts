@@ -1,4 +1,7 @@
-/** Undoes what takes a node out of service: for a failed drain or removal, a revert, an adoption and the end of a turn. */
+/**
+ * Puts a node back into service by running `hooks.afterStart` and uncordoning it. Used at the end of an update, after a
+ * failed drain or removal, and when a node with an interrupted change is adopted or that change is reverted.
+ */
 import { MkeError, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/state/readiness";
 import { runAfterStart } from "../stages/hooks";
@@ -10,9 +13,12 @@ import { CORDON_ANNOTATION } from "../decide/host/names";
 export interface Absence {
     /** The host, if `hooks.beforeStop` may have run on it. */
     readonly stopped: Machine | undefined;
-    /** The Node may have the cordon or the taint of a drain. */
+    /** True if a drain may have cordoned or tainted the Node. */
     readonly isDrained: boolean;
-    /** Clears the record of the absence. It comes last, so that a killed run repeats the rest. */
+    /**
+     * Steps that delete the stored record of the unfinished operation. They run last, so that if this run is killed,
+     * the next run still finds the record and repeats the hook and the uncordon.
+     */
     readonly clearRecord?: Steps<Operation>;
 }
 
@@ -22,7 +28,10 @@ export const returnToService = pipeline((_: Operation, { stopped, isDrained, cle
     clearRecord,
 ]);
 
-/** Returns the error, with what has become of the node. */
+/**
+ * Tries to put the node back into service after `error`. Returns the error, with advice on whether the Node is still
+ * cordoned.
+ */
 export async function returnAfterFailure(operation: Operation, error: unknown, absence: Absence): Promise<unknown> {
     if (!(error instanceof MkeError)) return error;
     const { cluster, held, nodeName, log } = operation;
@@ -33,7 +42,8 @@ export async function returnAfterFailure(operation: Operation, error: unknown, a
             await returnToService(operation, { stopped: absence.stopped, isDrained: false });
             return error.advising(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
-        // Its pods may be down, so the uncordon must not depend on the hook.
+        // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
+        // leave it cordoned.
         await returnToService(operation, { stopped: undefined, isDrained: node !== undefined });
         await returnToService(operation, { ...absence, isDrained: false });
         if (node?.unschedulable !== true) return error;

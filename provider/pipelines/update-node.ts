@@ -1,7 +1,11 @@
 /**
- * Every change to a running node (safety.md 36):
+ * Applies any change to a running node (safety.md 36). A disruptive change runs as a "turn", this node's part of a
+ * rolling update:
  *
- *     check → record the baseline → hooks → drain → change → prove → uncordon → workloads → verify → clear the record
+ * check → record which health checks pass (the baseline) → hooks → drain → change → check health → uncordon → wait for
+ * workloads → verify
+ *
+ * The turn is recorded before the drain and cleared at the end, so that an interrupted run can resume it.
  */
 import { MkeError } from "../basics/errors";
 import { optional } from "../basics/optional";
@@ -84,9 +88,10 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
     const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
     return [
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
-        // The hook may harm the node and then fail. It may also wait for long, so Ctrl-C still stops the node after it.
+        // Save the baseline first, because the hook may break the node and then fail. The hook may also run for long,
+        // so check for Ctrl-C again after it.
         runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.requireGoAhead?.()],
-        // Before any change to the cluster, so that a restored one has no cordon and no turn in progress.
+        // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
         upgrade?.isFirst
             ? step(backUpBeforeUpgrade, changes.previous)
             : isOnlyController && disrupts(sequence, "reboot") && step(backUpBefore, "reboot"),
@@ -101,7 +106,7 @@ const openTurn = pipeline(({ inputs, hostFacts }: HostOperation, context: Update
         maintenance?.from === "commands" && recordMaintenance,
         step(recordTurn, holds, holds.includes("restart")),
         holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
-        // A reboot also stops the pods of a node that has nowhere to drain them to.
+        // Record the workloads even without a drain, because a reboot stops their pods too.
         context.drain ? drain : disrupts(context.sequence, "reboot") && step(noteWorkloads, inputs.drain.enabled),
     ];
 });
@@ -122,7 +127,7 @@ const resumeService = pipeline((operation: HostOperation, context: UpdateContext
     ];
 });
 
-/** Follows the uncordon, because these steps may wait for pods on this node. */
+/** Verifies the node and ends its turn. Runs after the uncordon, because these steps may wait for pods on this node. */
 const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
     const maintenance = holds.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
@@ -132,7 +137,8 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
         return context.drain || repair.uncordon ? around(cordonIfBroken, proof) : proof;
     };
     return [
-        // `afterUpgrade` may resume what `beforeUpgrade` has paused.
+        // With upgrade hooks, do not check health yet: `beforeUpgrade` may have paused something that only
+        // `afterUpgrade` resumes.
         !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
         waitForRotation,
         endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)],
@@ -144,7 +150,7 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
     ];
 });
 
-/** A drained node that fails its proof takes no further pods. */
+/** Cordons the Node again if its system pods fail the health check, so that no further pods are scheduled on it. */
 async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>): Promise<void> {
     try {
         await run();
@@ -155,7 +161,10 @@ async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>
     }
 }
 
-/** An interrupted upgrade may have left the node down or drained. A hook that waits for healthy storage could then never pass. */
+/**
+ * False if an interrupted upgrade left the node down or drained. `beforeUpgrade` is then skipped, because a hook that
+ * waits for healthy storage, for example, could never pass.
+ */
 function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
     const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
     return hostFacts.status.state === "answers" && !(CORDON_ANNOTATION in annotations);

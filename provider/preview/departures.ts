@@ -1,4 +1,8 @@
-/** Compares the manifest that the last `up` stored with the current one, because Pulumi does not preview deletes with the provider. */
+/**
+ * Finds the nodes that were removed from the program ("departures"). Pulumi does not call the provider when it previews
+ * a delete, so each `up` stores a manifest of all declared nodes, which the next run compares with its own. A group is
+ * a control plane, a worker pool or a standalone node.
+ */
 import { normalAddress } from "../model/addresses";
 import { type DeclaredGroup, ownersOf } from "../model/manifest";
 import { nodeKey } from "../model/owner";
@@ -16,7 +20,10 @@ export interface GroupChange {
     readonly departures: readonly Departure[];
 }
 
-/** A host that is now listed under another name does not depart: an alias renames it, or the run is refused. */
+/**
+ * A host that is now listed under another resource name is not a departure: either an alias renames it, or the run is
+ * refused.
+ */
 export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
     const byKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
     const roster = new Roster(
@@ -28,7 +35,7 @@ export function compareGroups(stored: readonly DeclaredGroup[], current: readonl
         const placed = nodesOf(before.kind, before).map((node) => ({ ...node, ...roster.place(before.kind, node) }));
         const renamed = placed.flatMap(({ listedBy }) => listedBy).find(({ kind }) => kind === before.kind);
         const now = byKey.get(nodeKey(before.kind, before.prefix)) ?? renamed?.group;
-        // Without addresses, a renamed group cannot be told from one that was dropped for another.
+        // If the addresses are unknown, a renamed group looks the same as a deleted group plus a new one.
         const mayBeRenamed = now === undefined && newKinds.has(before.kind);
         const departures = placed
             .filter(({ resource, listedBy }) => resource === undefined && listedBy.length === 0)
@@ -38,7 +45,7 @@ export function compareGroups(stored: readonly DeclaredGroup[], current: readonl
     });
 }
 
-/** By address: the owners that the program no longer declares. */
+/** The address and `owner` (resource identity) of each node resource that the program no longer declares. */
 export function formerOwners(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): [string, string][] {
     const owners = new Set(current.flatMap(ownersOf));
     return stored.flatMap(({ prefix, hosts }) =>
@@ -48,7 +55,10 @@ export function formerOwners(stored: readonly DeclaredGroup[], current: readonly
     );
 }
 
-/** The separate controller resources of a manifest, if they are exactly the controllers that a node lists. */
+/**
+ * The number of standalone controller resources. Undefined unless their hosts are exactly `listed`, a node's
+ * `cluster.controllers`.
+ */
 export function separateControllers(groups: readonly DeclaredGroup[], listed: readonly string[]): number | undefined {
     const single = groups.filter(({ kind, isComponent }) => kind === "controller" && isComponent !== true);
     const hosts = new Set(listed.map(normalAddress));

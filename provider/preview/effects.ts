@@ -1,4 +1,4 @@
-/** What a change does to a node, in words, from inputs and state alone. */
+/** Describes for the preview what a change will do to a node. Uses only inputs and state, and contacts no host. */
 import { isDeepStrictEqual } from "node:util";
 import { counted } from "../basics/text";
 import { withLogins } from "../inputs/controllers";
@@ -66,14 +66,17 @@ export function outageWarning(
     return disruption !== "none" && voters.declared === 2 ? RESTART_OF_TWO : undefined;
 }
 
-/** The worst that the program's changes may do, judged without the host. A repair does not count. */
+/** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */
 export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonly string[]): Disruption {
     if (requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never") return "reboot";
     const hasSettings = changed.some((input) => RESTARTING.includes(input));
     return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
 }
 
-/** In a preview, a pool's `cluster` is unknown while its control plane changes. */
+/**
+ * Reports that the kubelet's API server is no longer listed. The text says "if", because a pool's `cluster` is unknown
+ * in a preview while its control plane changes.
+ */
 function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
     const { apiServer = "" } = old;
     const server = URL.canParse(apiServer) ? [new URL(apiServer).hostname] : [];
@@ -119,7 +122,7 @@ function repairEffect({ status, state, drift, role }: NodeOutputs): string | und
     return hasDrift ? "checked and repaired, which may restart k0s" : undefined;
 }
 
-/** A changed `k0s.version` that leaves the node on another version. */
+/** The warning for a change of `k0s.version` that will not be applied to this node. */
 export function ignoredVersion(old: NodeOutputs, news: Bag): string | undefined {
     const wanted = versionIn(news);
     const { k0sVersion: running, k0s, status } = old;
@@ -138,9 +141,9 @@ function versionIn({ k0s }: Bag): string | undefined {
 
 export interface ReplacementOrder {
     readonly deletesFirst: boolean;
-    /** False if only values that are not known yet may replace the node. */
+    /** False if the replacement is caused only by unknown values, which may turn out to be unchanged. */
     readonly isCertain: boolean;
-    /** The number of controllers, if the program tells it. */
+    /** The number of controllers, if it can be derived from the program. */
     readonly voters: number | undefined;
     /** What happens to the old host instead of a removal. */
     readonly instead?: string | undefined;
@@ -160,7 +163,10 @@ export function effectOfReplacement(old: NodeOutputs, news: Bag, order: Replacem
     return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${dip}`;
 }
 
-/** The engine does not reveal whether it replaces the node's machine or destroys it. */
+/**
+ * For a node that is deleted because a resource that it depends on is deleted. Pulumi does not reveal whether that
+ * resource is being replaced or destroyed.
+ */
 export function effectOfCascade({ host, role, drain }: NodeOutputs, instead: string | undefined): string {
     return `${host} is ${instead ?? removalOf(role, drain)}; it has a successor only if that resource is being replaced`;
 }

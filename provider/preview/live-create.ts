@@ -1,4 +1,7 @@
-/** The live check of a node that is created, or that succeeds a replaced one. */
+/**
+ * Live preview (`PULUMI_MKE_PREVIEW=live`) of a create: checks on the real host and cluster whether the node could
+ * join.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
@@ -31,7 +34,7 @@ import type { LiveCheck } from "./live-report";
 export const JOIN = "the join";
 const BOOTSTRAP = "the bootstrap";
 
-/** Returns false if the result is unknown. */
+/** Returns false if the create's effect on the cluster could not be predicted. */
 export async function checkCreate(check: LiveCheck, given: NodeInputs, isClusterAssumed: boolean): Promise<boolean> {
     const { run, steps } = check;
     const inputs = withoutWaiting(run.program.withRoomToReplace(given));
@@ -61,7 +64,8 @@ function clusterBeforeJoin({ steps }: LiveCheck, cluster: ClusterFacts, inputs: 
 /** Reports the dead nodes that a plan removes first (safety.md 25), and records that for later steps. */
 export function noteDeadNodes({ run, steps, report }: LiveCheck, facts: Facts, plan: Plan, noun: string): void {
     const { clusterId } = facts.cluster.helper;
-    // The replacement of a dead node tolerates other broken nodes, which the dry run does not know.
+    // The real replacement of a dead node tolerates other broken nodes, but the dry run does not. Record the effect as
+    // unpredictable, so that such a refusal does not fail the preview.
     if (predecessorsOf(successionOf(run, facts), facts.cluster).some(({ isPermitted }) => isPermitted))
         steps.add({ clusterId, changes: report.name });
     for (const removes of plan.removeFirst ?? []) {
@@ -107,7 +111,10 @@ function reportAdd(
     return true;
 }
 
-/** The cluster does not show the nodes that join earlier in the run. Two hosts whose cluster is unknown may not share one. */
+/**
+ * Adds a failure if the node conflicts with one that joins earlier in this run, and so is not in the cluster yet. If
+ * the cluster is unknown, the two nodes may be joining different clusters, so the conflict does not fail the preview.
+ */
 function withCollision(
     { steps }: LiveCheck,
     node: FutureNode,
@@ -119,7 +126,10 @@ function withCollision(
     return { ...findings, failed: [{ refusal, isExternal: clusterId === undefined }, ...findings.failed] };
 }
 
-/** The host still runs the node that an earlier step removes. `old`: the resource's own predecessor. */
+/**
+ * Checks a join on a host that still runs a node, which an earlier step of the run will remove. `old` is the node that
+ * this resource replaces.
+ */
 export async function checkAfterReset(check: LiveCheck, given: NodeInputs, old?: NodeOutputs): Promise<boolean> {
     const { run, steps, report, unknown } = check;
     if (old === undefined || !shareAddress([old.host], [given.host])) {
@@ -182,10 +192,13 @@ export async function checkBootstrap({ run, steps, report }: LiveCheck, given: N
     return true;
 }
 
-/** Runs the checks that need no cluster. `why`: the reason that the rest cannot run. `isReset`: by an earlier step of the run. */
+/**
+ * Runs the checks that need no cluster. `why` explains why the others cannot run. `isReset` is true if an earlier step
+ * of the run resets the host.
+ */
 async function checkHost(check: LiveCheck, inputs: NodeInputs, why: string, isReset = false): Promise<void> {
     const { report, unknown } = check;
-    // The cgroup check depends on the version.
+    // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
     const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
     const machine = await openDependent(withoutWaiting({ ...inputs, preflight }));
     if ("skipped" in machine || (!isReset && holdsK0s(machine.hostFacts))) {

@@ -1,4 +1,7 @@
-/** The live check of a node that has left the program. Pulumi shows its state only to `delete`, so the cluster's records replace it. */
+/**
+ * Live preview (`PULUMI_MKE_PREVIEW=live`) of deleting a node that was removed from the program. Pulumi passes the
+ * node's state only to the real `delete`, so the preview reconstructs it from what pulumi-mke recorded in the cluster.
+ */
 import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
 import { defined } from "../basics/defined";
@@ -30,7 +33,10 @@ export interface Deleted {
     readonly host: string | undefined;
 }
 
-/** `other`: the inputs of a remaining node, which lead to a cluster and provide credentials. */
+/**
+ * `other` holds the inputs of a node that remains in the program. They provide the controllers' addresses and the
+ * credentials.
+ */
 export async function checkDelete(check: LiveCheck, deleted: Deleted, other: NodeInputs): Promise<void> {
     const { run, steps, report } = check;
     const subject = removalOf(deleted.host);
@@ -87,7 +93,10 @@ async function checkOnHost(check: LiveCheck, removal: Removal): Promise<string |
     }
 }
 
-/** A controller that earlier versions created without a Node has no recorded owner, so its address identifies it. */
+/**
+ * Finds the node by its recorded owner, or else by address: earlier releases recorded no owner for a controller without
+ * a Node.
+ */
 function recordOf({ kind, owner, host }: Deleted, cluster: ClusterFacts): DepartingNode | undefined {
     const recorded = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
     const node = recorded.find((one) => one.owner === owner || (one.owner === "" && one.host === host));
@@ -117,7 +126,10 @@ function inputsFor({ run }: LiveCheck, kind: NodeKind, { other, component, clust
     });
 }
 
-/** A dead node's host cannot show its marker. */
+/**
+ * Builds a dead node's state from the cluster's record. A live node is identified by the ownership file on its host
+ * instead.
+ */
 function stateOf(
     { nodeName, peerAddress, memberId, machineId, token = "" }: DepartingNode,
     clusterId: string,

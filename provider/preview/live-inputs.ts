@@ -11,13 +11,13 @@ import { controllersIn } from "../run/known-controllers";
 /** Seconds. The engine waits for each check before it shows the next resource. */
 const CONNECT_SECONDS = 10;
 
-/** Inputs that may be unknown: no refusal of a dry run depends on them. `cluster` is resolved separately. */
+/** A dry run can proceed while these inputs are unknown. An unknown `cluster` is filled in by `knownInputs`. */
 const OPTIONAL = [
     ...["cluster", "labels", "taints", "startupTaints", "files", "environment", "k0sConfig", "registry"],
     ...["hooks", "backup", "lock", "mke", "timeouts", "restartTriggers", "maintenance"],
 ];
 
-/** Why these inputs allow no dry run; undefined if they do. */
+/** Returns the reason to skip the dry run if a required input is unknown. */
 export function missingInputs(given: Bag): Skipped | undefined {
     const unknown = Object.keys({ ...NODE_FIELDS.controller, ...NODE_FIELDS.worker }).filter(
         (name) => !OPTIONAL.includes(name) && holdsUnknown(given[name]),

@@ -1,4 +1,4 @@
-/** The live check of a removal. */
+/** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
 import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
 import { isRefusal } from "../decide/plans/refusal";
@@ -14,11 +14,11 @@ import type { LiveCheck } from "./live-report";
 export interface Removal {
     readonly inputs: NodeInputs;
     readonly clusterId: string | undefined;
-    /** undefined: the host's marker identifies the node. */
+    /** The node's stored outputs. If undefined, the node is identified by the ownership file on its host. */
     readonly state: FoundOutputs | undefined;
     /** undefined if the node's stored settings are not available. */
     readonly drain: DrainInputs | undefined;
-    /** Its component, as the program declares it now. */
+    /** The node's control plane or worker pool, as the program declares it now. */
     readonly component: Component | undefined;
     readonly runsLast: boolean;
     readonly isTentative: boolean;
@@ -48,7 +48,8 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
                 isTentative,
                 isHostUnreachable: host === undefined,
             };
-            // The dry run treats its own helper as the last controller.
+            // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
+            // controllers join first.
             if (isAlone && joined.length > 0)
                 report.notChecked(subject, `it depends on the join of ${shortList(joined)}`);
             else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);

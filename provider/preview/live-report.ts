@@ -14,7 +14,7 @@ import type { EarlierSteps } from "./live-steps";
 import { findStranded } from "../stages/workloads/volumes";
 import { qualifiedName } from "../model/workloads";
 
-/** The check of one change. */
+/** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LiveCheck {
     readonly run: Run;
     readonly steps: EarlierSteps;
@@ -33,14 +33,17 @@ export interface PlannedDrain {
     readonly nodeName: string;
     /** undefined if the node's stored settings are not available. */
     readonly settings: DrainInputs | undefined;
-    /** The node does not return, as it does after an upgrade. */
+    /** True if the node is removed after the drain; false if it returns to service, as in an upgrade. */
     readonly isRemoval: boolean;
 }
 
 /** Prints the findings for one resource, and keeps the one that fails the preview. */
 export class Report {
     private readonly log: Log;
-    /** Thrown once the check has ended, so that it is not mistaken for a failure to check. */
+    /**
+     * The error that fails the preview. The caller throws it after the check, so that it is not caught and reported as
+     * "not checked".
+     */
     failure: MkeError | undefined;
 
     readonly name: string;
@@ -86,7 +89,10 @@ export class Report {
         return failed.length === 0;
     }
 
-    /** A dry run that did not reach a decision. Only inputs that contradict the state fail the preview. */
+    /**
+     * Reports an error that prevented the dry run. It fails the preview only if the inputs are invalid or name another
+     * cluster.
+     */
     failed(subject: string, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;

@@ -17,7 +17,10 @@ export interface Step {
     readonly runsLast?: boolean;
 }
 
-/** The changes that a live preview has seen so far, in the engine's order. */
+/**
+ * The changes that a live preview has checked so far, in Pulumi's order. A preview applies nothing, so later checks use
+ * this list to predict the cluster that their operation will find.
+ */
 export class EarlierSteps {
     private readonly steps: Step[] = [];
     /** The controllers of each cluster whose control plane changes, by cluster ID. */
@@ -45,7 +48,10 @@ export class EarlierSteps {
         return [...this.bootstraps.values()].includes(true);
     }
 
-    /** The steps in that cluster that precede an operation. */
+    /**
+     * Summarises the steps that precede an operation in this cluster. `after` names the resources whose effect could
+     * not be predicted.
+     */
     before(clusterId: string | undefined, runsLast = false): Membership & { readonly after: readonly string[] } {
         const done = this.steps.filter((step) => runsLast || step.runsLast !== true);
         const own = done.filter((step) => step.clusterId === clusterId);

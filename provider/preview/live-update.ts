@@ -1,4 +1,7 @@
-/** The live check of an update. */
+/**
+ * Live preview (`PULUMI_MKE_PREVIEW=live`) of an update: plans it and runs its read-only checks on the real host and
+ * cluster.
+ */
 import { shortList } from "../basics/text";
 import { clusterAfter } from "../decide/plans/forecast";
 import { describeMaintenance } from "../decide/plans/plan-maintenance";
@@ -51,7 +54,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             if (!report.checked(described, await checksOf(plan, unknown), circumstances)) return false;
             const isRemoval = plan.kind === "rebuild";
             if (isRemoval ? plan.removal.steps.drain : plan.kind === "repair" && plan.drain) {
-                // A blocked upgrade is deferred before its drain.
+                // A blocked upgrade may be postponed to a later run, in which case the drain does not happen.
                 const isTentative = plan.kind === "repair" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };

@@ -20,7 +20,10 @@ type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
 
 const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
 
-/** Call once per change, in the engine's order. Rejects only for a refusal that no other step of the run can lift. */
+/**
+ * Call once per change, in Pulumi's order. Rejects only if the change would be refused whatever the other steps of the
+ * run do.
+ */
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
     const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
     stepsOfRuns.set(run, steps);
@@ -34,7 +37,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
     if (report.failure !== undefined) throw report.failure;
 }
 
-/** `old`: the node that it succeeds. */
+/** `old` is the node that is being replaced, if any. */
 async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?: NodeOutputs): Promise<void> {
     const { run, steps, report } = check;
     const component = run.program.lifecycleOf(namedBy(given)).component;
@@ -48,7 +51,7 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?:
         if (steps.removedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
         return checkCreate(check, inputs, isAssumed);
     });
-    // A new worker lifts no refusal of another node.
+    // A new worker cannot unblock another node's operation, so later checks need not know about it.
     if (isPredicted || (kind === "worker" && old === undefined)) return;
     const { host } = given;
     const joins = typeof host === "string" && !holdsUnknown(host) ? host : `the successor of ${report.name}`;
@@ -74,7 +77,7 @@ async function previewReplace(
     const { run, steps } = check;
     const { clusterId } = old;
     rememberCluster(check, old);
-    // A controller's successor stays in its cluster, even if the program lists only new hosts.
+    // A replacement controller joins the old controller's cluster, even if the program lists only new hosts.
     if (kind === "controller") run.controllers.remember(withLogins({ ...given, clusterId }));
     if (!deletesFirst) await previewCreate(check, kind, given, old);
     const isRetained =
@@ -114,7 +117,10 @@ function rememberCluster({ steps }: LiveCheck, old: NodeOutputs): void {
         steps.clusters.set(old.clusterId, inputsOf(old).cluster.controllers);
 }
 
-/** A pool's `cluster` is unknown while its control plane changes. If the stack has exactly one cluster, that is the likely value. */
+/**
+ * Guesses a pool's `cluster` input, which is unknown while its control plane changes. Returns `{}` unless the stack has
+ * exactly one cluster.
+ */
 function onlyCluster({ run, steps }: LiveCheck): Bag {
     const stored = run.program.hosts().flatMap((host) => run.controllers.clusterOf([host]) ?? []);
     const [id, ...others] = new Set([...steps.clusters.keys(), ...stored]);
@@ -144,7 +150,8 @@ async function attempt(
         report.notChecked(subject, skipped);
     } catch (error) {
         const isClusterDown = error instanceof ConnectionError && error.details.stage === FINDING_HELPER;
-        // A controller is never its own helper, so its failure proves nothing for other nodes.
+        // Only a worker tries every listed controller. A controller skips itself, so its failure does not prove that
+        // all are unreachable.
         if (isClusterDown && inputs.role === "worker") steps.unreachable.add(hosts);
         report.failed(subject, error);
     }

@@ -18,6 +18,9 @@ export type PlannedChange =
           readonly kind: NodeKind;
           readonly owner: string;
           readonly host: string | undefined;
-          /** Pulumi previews no deletes, so these are the inputs of another node: of the same component, if it has one left. */
+          /**
+           * The inputs of the node whose `check` revealed this delete, from the same component if possible. Pulumi does
+           * not call the provider for the deleted node in a preview.
+           */
           readonly seenBy: Bag;
       };

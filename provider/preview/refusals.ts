@@ -1,4 +1,4 @@
-/** Refusals that inputs and state prove, so that the preview fails instead of the update. */
+/** Errors that can be detected from inputs and state alone, so that the preview fails before the update starts. */
 import { RefusedError } from "../basics/errors";
 import { counted } from "../basics/text";
 import { shareAddress } from "../model/addresses";
@@ -13,13 +13,13 @@ import { tolerance } from "./effects";
 
 const UNLISTED = "If the cluster has controllers that the program does not list, add them to `cluster.controllers`.";
 
-/** A replacement that removes the node before its successor joins. */
+/** A replacement that removes the old node before the new node (its successor) joins. */
 export interface DeleteFirst {
     readonly old: NodeOutputs;
     readonly news: Bag;
-    /** The inputs that replace it. */
+    /** The names of the changed inputs that force the replacement. */
     readonly replaces: readonly string[];
-    /** The most controllers that the cluster can have, as far as the program tells; undefined if that is not known. */
+    /** An upper bound on the number of controllers, derived from the program; undefined if unknown. */
     readonly voters: number | undefined;
     readonly minControllers: number;
     /** The cluster's controllers that the run replaces in this way so far, this one included. */
@@ -42,7 +42,11 @@ export function refuseDeleteFirst(replacement: DeleteFirst): RefusedError | unde
     );
 }
 
-/** The limit does not hold back an unhealthy controller, and `triggers` or `host` may change because a machine has died. */
+/**
+ * Enforces `cluster.minControllers`, which applies only to removing a healthy controller. If `triggers` or `host`
+ * changed, the machine may have died. It then counts as healthy only if more controllers are replaced than etcd can
+ * lose: if two of three are replaced, one of the two must be healthy for the cluster to have quorum.
+ */
 function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedError | undefined {
     const { old, replaces, minControllers, replacedSoFar, isComponent } = replacement;
     if (voters - 1 >= minControllers) return undefined;
@@ -56,7 +60,11 @@ function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedEr
     );
 }
 
-/** `away`: the healthy nodes, among the `size` of a pool or a cluster's controllers, that have left ahead of their machines at the same time. */
+/**
+ * Refuses if replacing machines takes too many nodes out at once. `size` is the size of the pool or control plane.
+ * `away` is the number of its healthy nodes that Pulumi would have deleted at the same time, before replacing their
+ * machines.
+ */
 export function refuseLeavingTogether(
     old: NodeOutputs,
     news: Bag,
@@ -90,7 +98,11 @@ function wayOut(voters: number, isComponent: boolean): string {
         : `Lower \`cluster.minControllers\` to ${voters - 1}.`;
 }
 
-/** A control plane that goes from `before` to `after` hosts. With quorum, more departures than etcd tolerates include a healthy one. */
+/**
+ * Refuses to shrink a control plane from `before` to `after` hosts, below `minControllers`. Removing unhealthy
+ * controllers is allowed, so this refuses only if more leave than can be unhealthy while etcd has quorum. For example,
+ * 3 → 2 may drop a dead controller, but 3 → 1 must drop a healthy one.
+ */
 export function refuseShrinking(before: number, after: number, minControllers: number): RefusedError | undefined {
     if (after >= minControllers || before - after <= tolerance(before)) return undefined;
     return new RefusedError({
@@ -105,7 +117,10 @@ export function tooFew(left: number, minControllers: number): string {
     return `${counted(left, "controller")} would be left, fewer than cluster.minControllers (${minControllers})`;
 }
 
-/** For an update that changes `cluster`. `listed`: its new controllers. */
+/**
+ * Refuses an update whose new `cluster` input refers to a different cluster. `listed` holds the addresses in that
+ * input.
+ */
 export function refuseMove(
     old: NodeOutputs,
     news: Bag,

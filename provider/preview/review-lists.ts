@@ -16,15 +16,22 @@ import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, tooFew } from "./refusals";
 import { type Outcome, type OutcomeOf, readOutcomes } from "./stored-nodes";
 
-/** Reports the hosts that left the program's lists. Several nodes carry the same manifest, so each finding is reported once. */
+/**
+ * Reports the hosts that were removed from the program. Pulumi does not call the provider when it previews a delete, so
+ * this class compares the manifest (the list of all declared nodes) in the stored inputs with the current one. Several
+ * nodes store the same manifest, so findings are deduplicated.
+ */
 export class ListReview {
     private readonly compared = new Set<unknown>();
     private readonly reported = new Set<string>();
-    /** Changes whose deletes have not been judged yet. */
+    /** Changed host lists whose deletes have not been validated yet. */
     private readonly pending = new Set<GroupChange>();
     /** By component: the inputs of one of its nodes. */
     private readonly members = new Map<string | undefined, Bag>();
-    /** By address: the resource that last declared it, and the new resource that now does. */
+    /**
+     * By address: the resource that declared the host in the last run (`former`), and the new resource that declares it
+     * now (`created`).
+     */
     private readonly former = new Map<string, string>();
     private readonly created = new Map<string, Bag>();
     private outcomes: Promise<OutcomeOf> | undefined;
@@ -32,8 +39,9 @@ export class ListReview {
     constructor(private readonly run: Run) {}
 
     /**
-     * `olds`: the stored inputs. Returns the deletes that can be judged by now, and throws if they would be refused. The engine checks
-     * nodes in any order, so a finding waits until both the stored manifest and a node that it concerns have been seen.
+     * Call on each node's `check`, with its stored inputs as `olds`. Returns the deletes that can now be validated, and
+     * throws if they would be refused. Pulumi checks nodes in any order, so a delete stays pending until both the
+     * stored manifest and a remaining node of its component have been seen.
      */
     async checked(olds: Bag, inputs: Bag): Promise<PlannedChange[]> {
         const { program } = this.run;
@@ -52,7 +60,10 @@ export class ListReview {
         });
     }
 
-    /** The stored manifest may name a node that was never created, so this only warns. */
+    /**
+     * Warns if a host moved to a new resource name without an alias. This is not an error, because the old resource may
+     * never have been created.
+     */
     private warnOfRename(host: string): void {
         const [former, inputs] = [this.former.get(host), this.created.get(host)];
         if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;

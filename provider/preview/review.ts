@@ -1,4 +1,10 @@
-/** Explains and judges the changes that the engine plans, from `check` and `diff`. It runs in previews and in updates. */
+/**
+ * Explains the effect of each change that Pulumi plans, and rejects unsafe changes. Called from `check` and `diff`, in
+ * previews and updates.
+ *
+ * A "cascade" is Pulumi deleting a node because a resource that it depends on, usually its machine, is replaced with
+ * `deleteBeforeReplace`. Pulumi then calls `diff` with unknown values, before it calls `check`.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { InputError } from "../basics/errors";
@@ -42,7 +48,7 @@ export function reviewOf(run: Run): Review {
 class Review {
     private readonly lists: ListReview;
     private readonly reviewed = new Set<string>();
-    /** By resource: nodes that the engine deletes ahead of their machines, before it checks their new inputs. */
+    /** By resource: the nodes that are deleted in a cascade. */
     private readonly cascaded = new Map<string, { readonly old: NodeOutputs; readonly result: DiffResult }>();
     /** By cluster: the owners of the controllers that are replaced delete-first. */
     private readonly deletedFirst = new Map<string | undefined, Set<string>>();
@@ -59,7 +65,7 @@ class Review {
         this.reviewed.add(key);
         for (const change of await this.lists.checked(olds, inputs)) await this.planned(change, inputs);
         const cascade = this.cascaded.get(key);
-        // In an update, that node has been deleted by now.
+        // Validate a cascade only in a preview. In an update, the old node has already been deleted.
         if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
             const { old, result } = cascade;
             this.requireRoom(old, inputs);
@@ -69,7 +75,11 @@ class Review {
         }
     }
 
-    /** A node of a cascade is away until the program declares it. Machines that take turns wait for that, also in a preview. */
+    /**
+     * Refuses if cascades take too many nodes of a component out at once. A node counts as out from its cascade's
+     * `diff` until its `check`. If the program replaces machines one at a time, the next machine waits for that
+     * `check`, even in a preview.
+     */
     private requireRoom(old: NodeOutputs, inputs: Bag): void {
         const component = old.lifecycle?.component;
         const group = this.run.program.groups().find(({ prefix }) => prefix === component);
@@ -82,7 +92,10 @@ class Review {
         if (refusal !== undefined) throw refusal;
     }
 
-    /** Adds the effect to the line that `diff` logs. A refresh changes nothing, so it only reports. */
+    /**
+     * Returns a function that appends the change's effect to the line that `diff` logs. In a refresh, the line only
+     * reports drift.
+     */
     explainer(olds: Bag, news: Bag): Explain | undefined {
         const isCascade = this.intentOf(news) === undefined;
         if (isCascade && !holdsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
@@ -95,7 +108,7 @@ class Review {
                 const order = this.orderOf(news, result);
                 return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), instead: this.insteadOfErasing(old, news, order) })}`;
             }
-            // The engine only asks whether the node must go ahead of a dependency. The node's own diff follows.
+            // Log nothing if Pulumi is only testing for a cascade. The node's regular `diff` follows.
             return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
         };
     }
@@ -115,7 +128,10 @@ class Review {
         return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
     }
 
-    /** Undefined in a refresh, which checks no resource. Its diffs are not reviewed. */
+    /**
+     * The hidden input `intent`, in which the SDK passes the phase and resource options to `check`. Undefined in a
+     * refresh, which calls no `check`.
+     */
     private intentOf(inputs: Bag): Bag | undefined {
         return this.run.program.intentOf(namedBy(inputs));
     }
@@ -128,7 +144,7 @@ class Review {
         return other && `left running, because the program lists it as ${other}`;
     }
 
-    /** The name of another resource that the program gives this node's host. */
+    /** The name of another resource in the program that has this node's host. */
     private otherListerOf(old: NodeOutputs): string | undefined {
         const [other] = this.run.program.roster().place(kindOf(old.role), old).listedBy;
         return other && JSON.stringify(partsOf(other.owner).name);
@@ -194,7 +210,10 @@ class Review {
         };
     }
 
-    /** All controllers that the state lists, and those of the program that may belong to the same cluster. */
+    /**
+     * An upper bound on the cluster's controllers: those in the stored inputs, and those in the program that may belong
+     * to the same cluster.
+     */
     private votersAround(old: NodeOutputs, news: Bag, stored = listedIn({ ...old })): number | undefined {
         if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
         const prefix = this.run.program.componentOf(namedBy(news))?.prefix;
@@ -209,7 +228,10 @@ class Review {
         return Math.max(declared, new Set([old.host, ...stored, ...listed, ...hosts].map(normalAddress)).size);
     }
 
-    /** `seenBy`: the inputs of the node whose `check` or `diff` revealed the change. */
+    /**
+     * Runs the live preview of the change, if enabled. `seenBy` holds the inputs of the node whose `check` or `diff`
+     * revealed the change.
+     */
     private async planned(change: PlannedChange, seenBy: Bag): Promise<void> {
         if (this.intentOf(seenBy)?.["phase"] !== "preview" || !isLive()) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);

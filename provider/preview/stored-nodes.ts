@@ -1,4 +1,7 @@
-/** The stored manifest does not follow `pulumi state delete` or resource options, so a departure is confirmed in the stack's state. */
+/**
+ * Reads the stack's state to find out what will happen to a node that was removed from the program (a "departure"). The
+ * node list that the last `up` stored is not enough: it reflects neither `pulumi state delete` nor `retainOnDelete`.
+ */
 import { engineAddress } from "../basics/engine";
 import { normalAddress } from "../model/addresses";
 import type { NodeKind } from "../model/inputs";
@@ -7,23 +10,30 @@ import type { Departure } from "./departures";
 
 const NODE_TYPE = /mke:(Controller|Worker)Node::/;
 
-/** What Pulumi's delete does to a node that has left the program. */
+/**
+ * `erased`: the host is reset. `retained`: the resource has `retainOnDelete`. `released`: the resource is no longer in
+ * the state.
+ */
 export type Outcome = "erased" | "retained" | "released";
 
 export type OutcomeOf = (kind: NodeKind, departure: Departure) => Outcome;
 
 const UNCONFIRMED: OutcomeOf = () => "erased";
 
-/** `witness`: a node that is known to be stored. If the CLI shows a state without it, or none, the worst is assumed. */
+/**
+ * `knownOwner` identifies a node that is certainly in the state. If the Pulumi CLI returns no state, or a state without
+ * that node, every departure is assumed to be erased.
+ */
 export async function readOutcomes(kind: NodeKind, witness: string): Promise<OutcomeOf> {
     if (engineAddress(process.argv) === undefined) return UNCONFIRMED;
-    // Most previews have no departures, and load no adapter.
+    // Loaded on demand, because most previews have no departures.
     const { storedResources } =
         require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
     const all = (await storedResources(partsOf(witness).stack)) ?? [];
     const byUrn = new Map(all.map((one) => [one.urn, one]));
     if (!byUrn.has(urnOf(witness, kind))) return UNCONFIRMED;
-    // `pulumi state rename` changes the URN alone.
+    // Also match by host, because `pulumi state rename` changes the URN but not the stored `owner` from which the URN
+    // is derived here.
     const nodes = all.filter(({ urn }) => NODE_TYPE.test(urn));
     const byHost = new Map(nodes.map((one) => [normalAddress(String(one.host)), one]));
     return (ownKind, { owner, host }) => {

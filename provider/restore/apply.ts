@@ -1,4 +1,7 @@
-/** Runs a restore's pipelines on its hosts. */
+/**
+ * Carries out a restore: fences (stops and resets) the surviving controllers, restores the backup on the target host,
+ * and reconnects the workers.
+ */
 import type { Archive } from "../adapters/backup/archive";
 import { prefixedLog } from "../basics/log";
 import type { OpenHost } from "../cluster/shared-controller";
@@ -19,7 +22,7 @@ import { claimHost } from "../stages/restore/hosts";
 import type { Restoration } from "../stages/restore/restoration";
 import { requireResettable } from "../stages/service/reset-scope";
 
-/** The checks that need more than the probes. Changes nothing. */
+/** Checks that the hosts can be reset and that the target can receive its files. Changes nothing. */
 export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: OpenHost): Promise<void> {
     for (const node of plan.fence) await requireResettable(survivorOf(node, openHost));
     for (const node of plan.resetWorkers) await requireResettable(workerOf(node, openHost));
@@ -35,7 +38,10 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
     await checkTarget({ ...restoration, inputs: { ...restoration.inputs, files }, begunBefore: false });
 }
 
-/** Each phase acts on fresh facts, so an interrupted restore and an uninterrupted one take the same path. */
+/**
+ * `decide` probes the hosts and plans again between phases, so a resumed restore takes the same path as an
+ * uninterrupted one.
+ */
 export async function apply(
     first: RestorePlan,
     decide: () => Promise<RestorePlan>,
@@ -49,7 +55,8 @@ export async function apply(
 
     let plan = first;
     if (plan.progress !== "serving") {
-        // Of two concurrent restores, at least one sees the other's claim when it decides again.
+        // Write a claim file to each host first. If two restores run at once, at least one sees the other's claim when
+        // it plans again.
         for (const node of [...plan.fence, ...plan.workers, ...plan.resetWorkers])
             await claimHost(machineOf(node, openHost), restorationFor(plan));
         if (plan.fence.includes(plan.target)) {
@@ -81,7 +88,9 @@ function machineOf({ inputs, host }: ProbedNode, openHost: OpenHost): Machine {
     return { ...machineOn(openHost(inputs.host, inputs.connection), inputs, host), log: prefixedLog(inputs.host) };
 }
 
-/** As on a last controller, a reset preserves the encryption key: the kept etcd data may need it. */
+/**
+ * Sets `isLastController` so that the reset preserves the encryption key, which is needed to read the saved etcd data.
+ */
 function survivorOf(node: ProbedNode, openHost: OpenHost): Machine {
     return { ...machineOf(node, openHost), kind: "controller", isLastController: true };
 }

@@ -14,9 +14,12 @@ import type { NodeInputs } from "../model/inputs";
 export interface RestoredFiles {
     /** The backup's files, with its EncryptionConfiguration at the path that the restored k0s.yaml names. */
     readonly archived: readonly Entry[];
-    /** The inputs' files. They take precedence, so they exclude an EncryptionConfiguration that the backup has. */
+    /**
+     * The `files` input. These files override the backup's, so the EncryptionConfiguration is left out if the backup
+     * has its own.
+     */
     readonly given: NodeInputs["files"];
-    /** Files that the restored k0s.yaml requires, and that neither provides. */
+    /** Files that the restored k0s.yaml refers to, and that neither the backup nor the inputs provide. */
     readonly required: readonly string[];
     /** undefined if the restored k0s.yaml names no EncryptionConfiguration. */
     readonly keys: KeySource | undefined;
@@ -40,7 +43,7 @@ export async function restoredFiles(archive: Archive, { files }: NodeInputs, con
     );
     if (path === undefined) return { archived, given, required, keys: undefined };
 
-    // An unreadable source is refused with the other local files.
+    // Ignore a read error here: `refuseLocalSources` reports it later.
     const text = files[path] && (await textOfFile(files[path]).catch(() => undefined));
     const keys = {
         path,

@@ -8,7 +8,7 @@ import type { Directories } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { RESTORING_OWNER } from "../model/restore";
 
-/** A node of a hosts file, or of a stack with what its state records. */
+/** A node from a hosts file, or from a stack export. Only the latter has `state`. */
 export interface StackNode {
     readonly inputs: NodeInputs;
     readonly state?: {
@@ -22,7 +22,10 @@ export interface StackNode {
 export interface ListedHost {
     readonly inputs: NodeInputs;
     readonly addresses: readonly string[];
-    /** From the state or the backup. They apply only if neither the inputs nor the host's own k0s name others. */
+    /**
+     * The data directories according to the state or the backup. The inputs and the k0s on the host both take
+     * precedence.
+     */
     readonly directories: Directories | undefined;
 }
 
@@ -31,7 +34,10 @@ export interface RestoreHosts {
     readonly others: readonly ListedHost[];
 }
 
-/** `k0sBinary`: a local file that replaces the binary source of the inputs. */
+/**
+ * Splits the hosts into the target (address `on`) and the others. `k0sBinary` is a local file that overrides the
+ * target's binary source.
+ */
 export function restoreHosts(
     nodes: readonly StackNode[],
     on: string,
@@ -40,7 +46,7 @@ export function restoreHosts(
 ): RestoreHosts {
     const { clusterId } = archive.facts;
     const ofCluster = nodes.filter(({ state }) => (state?.clusterId ?? clusterId) === clusterId);
-    // If the stack has only other clusters, the plan refuses with their pins.
+    // If no node belongs to the backup's cluster, keep them all, so that planning reports the mismatch of cluster IDs.
     const known = ofCluster.length > 0 ? ofCluster : nodes;
     const model = known.find(({ inputs }) => inputs.role !== "worker");
     if (model === undefined) {
@@ -82,13 +88,16 @@ export function restoreHosts(
     return { target: { ...target, inputs }, others: listed.filter((one) => one !== target) };
 }
 
-/** A source for another version is of no use, for example after a failed upgrade; the official release replaces it. */
+/**
+ * Falls back to the official k0s release if the inputs specify a different version than the backup's, for example after
+ * a failed upgrade.
+ */
 function sourceFor(k0s: NodeInputs["k0s"], { facts }: Archive): NodeInputs["k0s"] {
     const fits = k0s.version === undefined || facts.k0sVersion === undefined || k0s.version === facts.k0sVersion;
     return fits ? k0s : { installPath: k0s.installPath };
 }
 
-/** Another controller's inputs, without what names its machine. */
+/** Removes the node name and addresses from a controller's inputs, so that they can be used for another host. */
 function withoutIdentity({ nodeName: _name, privateAddress: _address, ...inputs }: NodeInputs): NodeInputs {
     const installFlags = inputs.installFlags.filter((flag) => !/--(node-ip|hostname-override)\b/.test(flag));
     return { ...inputs, installFlags };

@@ -1,4 +1,7 @@
-/** Restores a backup as a cluster of one controller (safety.md 33). It is never part of a resource, which could replay it. */
+/**
+ * Restores a backup as a cluster of one controller (safety.md 33). This is deliberately not a resource, because Pulumi
+ * could run a resource's restore again.
+ */
 import { type Archive, readArchive } from "../adapters/backup/archive";
 import { restoredSettings } from "../adapters/backup/settings";
 import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";

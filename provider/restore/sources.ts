@@ -4,7 +4,10 @@ import type { RestorePlan } from "../decide/plans/plan-restore";
 import { type Refusal, refuse } from "../decide/plans/refusal";
 import { reasonOf } from "../basics/errors";
 
-/** `isExplicit`: the binary was given with --k0s-binary, so it is checked even if the host has that version already. */
+/**
+ * `isExplicit` is true if the binary was given with --k0s-binary. It is then checked even if the host already has that
+ * version.
+ */
 export async function refuseLocalSources(plan: RestorePlan, isExplicit: boolean): Promise<Refusal | undefined> {
     const { target, version, progress } = plan;
     if (progress === "serving") return undefined;

@@ -47,7 +47,7 @@ export async function survey(
             advice,
         });
     }
-    // The file may list the target under another address.
+    // Exclude the target, which the hosts file may list under another address.
     const others = listed.filter(
         ({ host }) => host?.machineId !== target.host.machineId || !isSameMachine(host, target.host),
     );
@@ -69,7 +69,7 @@ async function surveyHost(
     clusterId: string,
     openHost: OpenHost,
 ): Promise<SurveyedNode> {
-    // The host key in the state does not bind: a lost machine may have been reinstalled at its address.
+    // Do not pin the SSH host key from the state: a lost machine may have been reinstalled at the same address.
     const view = openHost(inputs.host, inputs.connection);
     let host: HostFacts;
     try {
@@ -98,7 +98,9 @@ async function surveyHost(
     };
 }
 
-/** The certificates for etcd are in the directory that was probed. */
+/**
+ * Asks the host's etcd for its members and whether it has quorum, using the certificates in the probed data directory.
+ */
 async function askEtcd(view: HostView, { data }: HostFacts): Promise<{ etcd: EtcdState; members: string[] }> {
     let members: string[] = [];
     if (!data.pki) return { etcd: { unknown: `${data.dir}/pki is missing` }, members };

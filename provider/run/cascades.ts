@@ -4,7 +4,10 @@ import type { NodeOutputs } from "../state/outputs";
 
 type Stored = Pick<NodeOutputs, "token">;
 
-/** The nodes that the engine deletes because something that they depend on is deleted first. */
+/**
+ * Tracks cascading deletes. If a resource is replaced with `deleteBeforeReplace` (a VM, for example), Pulumi first
+ * deletes the nodes that depend on it. Nodes are identified by their unique output `token`.
+ */
 export class Cascades {
     private readonly byToken = new Map<string, { readonly node: NodeOutputs; readonly limit: unknown }>();
     private isFinal = false;
@@ -18,12 +21,17 @@ export class Cascades {
         return this.byToken.has(token);
     }
 
-    /** Ordinary deletes follow all replacements, so a cascade that is still open belongs to `destroy --target-dependents`. */
+    /**
+     * Call on a delete that is not part of a replacement. Pulumi runs those after all replacements, so any cascading
+     * delete that remains comes from `destroy --target-dependents`, and is no longer limited.
+     */
     noteOrdinaryDelete(): void {
         this.isFinal = true;
     }
 
-    /** Undefined unless a limit applies to this node's delete. */
+    /**
+     * Returns the limit on this node's cascading delete and all nodes in the cascade, or undefined if no limit applies.
+     */
     of({ token }: Stored): Cascade | undefined {
         const limit = this.byToken.get(token)?.limit;
         if (this.isFinal || typeof bagOf(limit)["minimum"] !== "number") return undefined;

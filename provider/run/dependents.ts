@@ -4,13 +4,19 @@ import { type DeclaredDependent, lifecycleIn } from "../model/intent";
 type Purpose = "join" | "upgrade";
 
 interface Declared {
-    /** Owner of the control plane's first node. */
+    /**
+     * The `owner` (resource identity) of the control plane's first controller, on which the other controllers depend.
+     */
     readonly first: string;
     readonly nodes: readonly DeclaredDependent[];
     readonly claimedBy: Partial<Record<Purpose, string>>;
 }
 
-/** The nodes that wait for each control plane of the program. */
+/**
+ * For each `ControlPlane` component, the node resources that depend on it. Pulumi starts their operations only after
+ * the controllers have finished, so a controller uses this list to check their hosts and copy files to them early. The
+ * list arrives in the hidden input `intent`.
+ */
 export class KnownDependents {
     private readonly byComponent = new Map<string, Declared>();
     private readonly byOwner = new Map<string, Declared>();
@@ -31,7 +37,10 @@ export class KnownDependents {
         return nodes.filter(({ kind }) => kind === "worker" || owner === first);
     }
 
-    /** Only the first controller that asks gets them, so that no two write to one host. */
+    /**
+     * Like `of`, but returns nodes only to the first controller that asks, so that two controllers never write to the
+     * same host.
+     */
     claim(owner: string, purpose: Purpose): readonly DeclaredDependent[] {
         const { claimedBy = {} } = this.byOwner.get(owner) ?? {};
         claimedBy[purpose] ??= owner;

@@ -1,18 +1,26 @@
 import type { Failure } from "../model/manifest";
 import type { Named, Program } from "./program";
 
-/** `turns`: no other healthy node is interrupted (safety.md 36). `joins`: no further controller joins (safety.md 14). */
+/**
+ * What a failure blocks for the rest of the run.
+ * - `turns`: taking another healthy node out of service, for example to restart it (safety.md 36).
+ * - `joins`: joining another controller (safety.md 14).
+ */
 type Stopped = "turns" | "joins";
 
-/** What a failure stops besides removals, and the name that the stopped operations report. */
+/**
+ * What a failure blocks in addition to removals. `name` identifies the failed node in the errors of the blocked
+ * operations.
+ */
 interface Stop {
     readonly stops: Stopped;
     readonly name: string;
 }
 
 /**
- * The failures of this run. After any of them, no healthy node of that cluster is erased (safety.md 31). An operation logs its failure
- * before it releases a lock or a slot, so that the next node sees it. One failure can therefore have several entries.
+ * The operations that have failed in this Pulumi run. After a failure, no healthy node of that cluster is reset
+ * (safety.md 31). An operation records its failure before it releases a lock, so that the next lock holder sees it. The
+ * failure is recorded again when the operation returns, so it can have several entries.
  */
 export class FailureLog {
     private readonly entries: (Failure & Partial<Stop>)[] = [];
@@ -27,7 +35,7 @@ export class FailureLog {
         this.entries.push({ owner: node.owner, clusterId, links: this.program.resourceOf(node)?.links, ...stop });
     }
 
-    /** The name of the first node whose failure has stopped the cluster's turns or joins. */
+    /** The name of the first node whose failure blocks `what` in this cluster, if any. */
     stoppedBy(clusterId: string | undefined, what: Stopped): string | undefined {
         return this.entries.find((entry) => entry.clusterId === clusterId && entry.stops === what)?.name;
     }

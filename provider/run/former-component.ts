@@ -1,4 +1,8 @@
-/** Which component a stored node belonged to. State of 0.2.0 and earlier does not record it, and an alias can rename it. */
+/**
+ * Finds the component resource (control plane or worker pool) that a node in the state belonged to. This must be
+ * inferred: state of 0.2.0 and earlier does not record the component, and a Pulumi alias can rename it. A child's
+ * `owner` (resource identity) is its component's `prefix` followed by the host's key.
+ */
 import { shareAddress } from "../model/addresses";
 import { keyIn } from "../model/intent";
 import { inputsOf, type NodeOutputs } from "../state/outputs";
@@ -6,11 +10,14 @@ import { inputsOf, type NodeOutputs } from "../state/outputs";
 export interface Candidate {
     readonly prefix: string;
     readonly hosts: readonly { readonly host?: string | undefined }[];
-    /** Of a control plane whose stored nodes have been seen. */
+    /** Set for a control plane once Pulumi has diffed one of its existing controllers. */
     readonly clusterId?: unknown;
 }
 
-/** Undefined unless exactly one component fits. `isKept`: the program still has the node's host. */
+/**
+ * Returns undefined unless exactly one component matches. `isKept` reports whether the program still uses the node's
+ * host.
+ */
 export function formerComponent<C extends Candidate>(
     node: NodeOutputs,
     components: readonly C[],
@@ -21,14 +28,20 @@ export function formerComponent<C extends Candidate>(
     return others.length > 0 || isAmbiguous(node, parent, components) ? undefined : parent;
 }
 
-/** In state without a recorded component, the cluster settles an ambiguous name: it has one control plane. */
+/**
+ * A controller without a recorded component is matched by name prefix and cluster ID, since a cluster has only one
+ * control plane.
+ */
 function isChild(node: NodeOutputs, { prefix, clusterId }: Candidate): boolean {
     if (keyIn(prefix, node) !== undefined) return true;
     if (node.role === "worker" || node.lifecycle?.component !== undefined) return false;
     return node.owner.startsWith(prefix) && clusterId === node.clusterId;
 }
 
-/** An alias renames only the children that stay. A controller that was dropped meanwhile still lists them as its siblings. */
+/**
+ * Handles a control plane that is renamed in the same update that drops this controller. The alias renames only the
+ * remaining children, so match by address: the dropped controller's stored inputs list itself and a remaining host.
+ */
 function wasSibling(node: NodeOutputs, { hosts, clusterId }: Candidate): boolean {
     if (node.role === "worker" || clusterId !== node.clusterId || node.lifecycle?.component === undefined) return false;
     const listed = hosts.flatMap(({ host }) => host ?? []);
@@ -36,7 +49,10 @@ function wasSibling(node: NodeOutputs, { hosts, clusterId }: Candidate): boolean
     return shareAddress(siblings, [node.host]) && shareAddress(siblings, listed);
 }
 
-/** Without a recorded component, `worker-gpu-a` fits the pools `worker` and `worker-gpu`, unless its key is its address. */
+/**
+ * Without a recorded component, `worker-gpu-a` could be host `gpu-a` of the pool `worker` or host `a` of `worker-gpu`.
+ * The name is unambiguous if the part after the prefix is the node's address.
+ */
 function isAmbiguous(
     { role, owner, host, lifecycle }: NodeOutputs,
     { prefix }: Candidate,

@@ -18,7 +18,10 @@ export interface TrackedNode {
     readonly inputs: NodeInputs;
     readonly state: KnownNode;
     readonly progress: { readonly begun: boolean };
-    /** The helper controller of a worker's add or update, during a round. The worker may depend on it afterwards. */
+    /**
+     * The controller through which a worker's add or update is accessing the cluster. The worker may depend on it
+     * afterwards.
+     */
     helper?: { readonly host: string; readonly clusterId: string } | undefined;
     /** IDs of the unhealthy members that block the removal of this healthy controller. */
     blockedBy?: readonly string[];
@@ -26,7 +29,7 @@ export interface TrackedNode {
     mayRebuild?: boolean;
     /** The controller restarts only after another one has joined. */
     awaitsJoin?: boolean;
-    /** The controller has joined etcd, and waits for its Node without the lock. */
+    /** The controller has joined etcd and released the cluster lock, and is waiting for its Node to become Ready. */
     isStarting?: boolean;
 }
 
@@ -37,7 +40,10 @@ export class InFlight {
     private readonly actions = new Map<TrackedNode, Action>();
     /** How often each host has been removed as a controller. */
     private readonly removals = new Map<string, number>();
-    /** By machine ID. The cluster cannot detect clones that join at the same time. */
+    /**
+     * The joining hosts, by machine ID. Cloned VMs that join at the same time are not in the cluster yet, so only this
+     * map detects them.
+     */
     private readonly claimed = new Map<string, HostFacts>();
 
     async track<T>(node: TrackedNode, action: Action, run: () => Promise<T>): Promise<T> {
@@ -54,9 +60,13 @@ export class InFlight {
     }
 
     /**
-     * Names of the operations that must finish before this one changes anything. A controller is removed or upgraded after the workers
-     * that may be using it, and removed after the unhealthy members that block it. The last controller waits for every removal.
-     * A restart that would stop etcd waits for the joins that avoid it. None of those waits for a controller in turn, so there is no deadlock.
+     * Names of the operations that must finish before this node's operation changes anything:
+     * - Removing or upgrading a controller waits for the workers that may be using it.
+     * - Removing a controller waits for the removal of the unhealthy etcd members that block it.
+     * - Removing the last controller waits for all other removals.
+     * - A restart that would lose etcd quorum waits for controllers that may be joining.
+     *
+     * None of the awaited operations waits for a controller itself, so there is no deadlock.
      */
     ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
         if (node.awaitsJoin === true) return this.mayJoinBeside(node).map(({ inputs }) => resourceName(inputs));
@@ -102,14 +112,17 @@ export class InFlight {
         return this.controllers("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }
 
-    /** Those of these controllers whose removal has made its first change, so that they may no longer serve. */
+    /** The controllers among `hosts` whose removal has begun, and which may therefore have stopped serving. */
     halfRemoved(hosts: readonly string[]): string[] {
         return this.controllers("remove")
             .filter(({ progress, inputs }) => progress.begun && hosts.some((host) => isSameHost(host, inputs.host)))
             .map(({ inputs }) => inputs.host);
     }
 
-    /** Waits until the removal of this controller has finished, and returns why it can no longer be a helper. */
+    /**
+     * Waits until this controller's removal has finished. Returns the error for an operation that was accessing the
+     * cluster through it.
+     */
     async untilLeft(host: string, log: Log): Promise<ConnectionError> {
         const isRemoved = this.watchRemoval(host);
         await untilEnded(() => (this.isLeaving(host) ? [host] : []), log);
@@ -130,7 +143,11 @@ export class InFlight {
         return this.addedBeside(inputs).length > 0;
     }
 
-    /** True if another controller has yet to join. Only one at a time waits without the lock, so a shared fault reaches at most two. */
+    /**
+     * True if a new controller may release the cluster lock before its Node is Ready, because another controller has
+     * yet to join. Only one controller at a time may do so, so that a fault common to all new hosts affects at most
+     * two.
+     */
     mayYieldLock(inputs: NodeInputs): boolean {
         const others = this.addedBeside(inputs);
         return others.some(({ state }) => state.memberId === undefined) && !others.some(({ isStarting }) => isStarting);
@@ -159,7 +176,10 @@ export class InFlight {
         );
     }
 
-    /** An update may turn out to be a rebuild. */
+    /**
+     * The other controllers that may join this node's cluster. Includes updates, because an update may remove and
+     * rejoin its node.
+     */
     private mayJoinBeside({ inputs, state }: TrackedNode): TrackedNode[] {
         const updates = this.controllers("update").filter(
             (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,

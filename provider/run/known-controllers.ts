@@ -4,7 +4,10 @@ import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
 interface Mention {
     readonly clusterId: string | undefined;
     readonly controllers: readonly ControllerAddress[];
-    /** The controllers may be those of another cluster, so they are candidates only for operations that pin this one. */
+    /**
+     * The controllers may belong to another cluster, so they are offered only to operations that have a cluster ID to
+     * verify.
+     */
     readonly isTentative: boolean;
 }
 
@@ -14,13 +17,18 @@ interface Reached {
 }
 
 /**
- * Controllers that the bags of this process named. In a replacement of every controller the program names only new, blank
- * hosts, and a `delete` only hosts that have gone: the rest of what Pulumi handed to this process still leads to the cluster.
+ * Collects the controller addresses from all inputs and outputs that Pulumi passes to this process.
+ *
+ * A resource's own list may not lead to its cluster. For example, if controllers A, B and C are replaced by D, E and F,
+ * the creates list only the blank hosts D to F, and the last delete lists only A to C, which have left.
  */
 export class KnownControllers {
     private readonly mentions = new Map<string, Mention>();
 
-    /** Keeps what a bag (inputs or outputs) says about controllers. Incomplete and unknown entries are left out. */
+    /**
+     * Records the controllers in a resource's inputs or outputs. Skips incomplete entries and those with unknown
+     * values.
+     */
     remember(bag: Bag, isTentative = false): void {
         const cluster = bagOf(bag["cluster"]);
         const controllers = controllersIn(cluster, itself(bag));
@@ -35,15 +43,16 @@ export class KnownControllers {
     }
 
     /**
-     * Controllers mentioned together with this cluster's id, or together with one of these hosts, over any number of steps;
-     * not the given hosts themselves. Candidates only: each must still prove that it belongs to the cluster. Where the id is
-     * not known yet, give all hosts that the program names: what was said about them leads to an id.
+     * The controllers that are linked to `clusterId` or to one of `hosts`, excluding `hosts` themselves. Links are
+     * transitive: if one resource lists A and B, and another lists B and C, then A leads to B and C. The caller must
+     * still verify that each result belongs to the cluster. If the ID is not known yet, pass all hosts that the program
+     * lists.
      */
     of(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
         return this.follow(clusterId, hosts).controllers;
     }
 
-    /** The ID of a cluster that these hosts are linked to in the same way. */
+    /** The ID of a cluster that these hosts are linked to, directly or transitively. */
     clusterOf(hosts: readonly string[]): string | undefined {
         return this.follow(undefined, hosts).ids[0];
     }
@@ -71,7 +80,10 @@ export class KnownControllers {
     }
 }
 
-/** A serving controller itself, or the helper of a controller that has not joined. */
+/**
+ * The address that a controller's own state adds: its host if it is serving, or the controller that it is still joining
+ * through.
+ */
 function itself({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
     const { hostKey: _, ...login } = bagOf(connection);
     if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: login }];
@@ -79,7 +91,7 @@ function itself({ role, status, host, connection, helperHost }: Bag): readonly u
     return serves ? [{ host, connection }] : [];
 }
 
-/** Those that a cluster lists, and `more`; incomplete and unknown entries are left out. */
+/** The entries of `cluster.controllers` and of `more`, except those that are incomplete or have unknown values. */
 export function controllersIn(cluster: unknown, more: readonly unknown[]): ControllerAddress[] {
     const { controllers } = bagOf(cluster);
     const listed: readonly unknown[] = Array.isArray(controllers) ? controllers : [];

@@ -9,8 +9,9 @@ import { controllersIn } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
 
 /**
- * The program's current removal permissions and credentials. A replaced node is deleted with the outputs of an earlier run, so without
- * these no edit could permit its removal, and it would need keys that are no longer valid.
+ * The removal settings (such as `onUnreachable`) and SSH credentials in the current program. Pulumi passes only the
+ * stored outputs to `delete`. Without this class, no edit to the program could permit the removal of a replaced node,
+ * and the removal would use SSH keys that may have been rotated.
  */
 export class Permissions {
     private readonly said = new Map<string, Bag>();
@@ -18,14 +19,16 @@ export class Permissions {
     private readonly logins = new Map<string, Connection>();
     private readonly granted = new Set<string>();
 
-    /** Keeps what checked inputs say; a resource is known by its owner. */
+    /** Records a resource's current inputs under its `owner`, the input that identifies the resource. */
     remember(kind: NodeKind, inputs: Bag): void {
         const { owner } = inputs;
         if (typeof owner === "string") this.said.set(nodeKey(kind, owner), inputs);
         if (kind === "controller") loginsIn(inputs).forEach((login, host) => this.logins.set(host, login));
     }
 
-    /** The inputs of a removal: those in state, and what the program of this process says of the same resource. */
+    /**
+     * Returns a node's stored inputs, overridden by the current removal settings and credentials of the same resource.
+     */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
         const now = this.said.get(nodeKey(kind, inputs.owner));
         const controllers = inputs.cluster.controllers.map((controller) =>
@@ -35,12 +38,17 @@ export class Permissions {
         return now === undefined ? current : withCurrentSettings(current, now);
     }
 
-    /** A successor was permitted to remove this node, so the engine's delete is permitted too. */
+    /**
+     * Records that a replacement node was permitted to remove this unreachable node, so that Pulumi's later delete is
+     * permitted too.
+     */
     grant(clusterId: string, peerAddress: string): void {
         this.granted.add(`${clusterId} ${normalAddress(peerAddress)}`);
     }
 
-    /** True if this run may remove the node without its host, whatever its inputs specify. */
+    /**
+     * True if this run may remove the node from the cluster while its host is unreachable, whatever its inputs specify.
+     */
     isGranted({
         clusterId = "",
         host,
@@ -72,7 +80,10 @@ export function mayRemoveDead({ onUnreachable }: NodeInputs): boolean {
     return onUnreachable === "remove-from-cluster" || namedUnreachable().length > 0;
 }
 
-/** Stored inputs with the permissions, limits and credentials of `now`. Values that it lacks or does not know yet stay as stored. */
+/**
+ * Overrides the stored permissions, limits and credentials with those in `now`, except for values that are missing or
+ * unknown.
+ */
 export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
     const logins = loginsIn(now);
     const controllers = stored.cluster.controllers.map((controller) =>
@@ -90,7 +101,10 @@ export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
     };
 }
 
-/** Stored `drain` settings with the limits and permissions that the program specifies now. `isOwn`: for this very resource. */
+/**
+ * Overrides the stored `drain` settings with those in `now`. If `now` comes from the node's own resource (`isOwn`)
+ * rather than its former component, omitting `deleteLocalData` revokes that permission.
+ */
 export function currentDrain(stored: DrainInputs, now: Bag | undefined, isOwn: boolean): DrainInputs {
     const { deleteLocalData: _, ...withoutPermission } = stored;
     return ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"].reduce<DrainInputs>(
@@ -108,7 +122,10 @@ function loginsIn({ host, connection, cluster }: Bag): Map<string, Connection> {
     return new Map(controllersIn(cluster, [{ host, connection }]).map((login) => [login.host, login.connection]));
 }
 
-/** The host key stays the one in state: the removal is about the machine that showed it. */
+/**
+ * Replaces the connection settings but keeps the stored SSH host key, so that a removal cannot act on a different
+ * machine.
+ */
 export function withLogin<T extends ControllerAddress>(before: T, login: Connection | undefined): T {
     if (login === undefined) return before;
     const { hostKey: _, ...connection } = login;

@@ -12,24 +12,30 @@ import { Cascades } from "./cascades";
 import { formerComponent } from "./former-component";
 import { Replacements } from "./replacements";
 
-/** A component as the current program declares it. */
+/** A component resource (control plane or worker pool) as the current program declares it. */
 export interface Component {
     readonly prefix: string;
     readonly hosts: readonly ListedHost[];
     /** Its removal settings and its `cluster`, shaped like inputs. */
     readonly settings: Bag;
     readonly joinsFirst: boolean;
-    /** Only an explicit limit. */
+    /** Undefined unless the program sets it explicitly. */
     readonly minControllers: number | undefined;
 }
 
 /** A node whose delete is the first half of its own replacement. */
 export interface DeletedFirst {
-    /** Absent if the engine deletes the node ahead of its machine, before it shows the new inputs. */
+    /**
+     * The new inputs. Undefined if the node is deleted because its machine is replaced, before Pulumi passes them to
+     * `check`.
+     */
     readonly successor: Bag | undefined;
 }
 
-/** A resource, by its inputs or its outputs. */
+/**
+ * The fields that identify a node resource. `owner` consists of its organisation, project, stack, parent types and
+ * name.
+ */
 export type Named = Pick<NodeInputs, "role" | "owner">;
 
 export function keyOf({ role, owner }: Named): string {
@@ -43,21 +49,26 @@ export function namedBy({ role, owner }: Bag): Named {
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 interface Entry extends Mutable<DeclaredNode> {
-    /** False while only a `check` without an intent names it, which does not come from a running program. */
+    /**
+     * True if the running program is known to declare this resource. A running program always sends the input `intent`,
+     * so a `check` call without that input does not count.
+     */
     isDeclared: boolean;
     /** Absent until the engine has checked the resource. */
     checked?: Checked;
-    /** The token of the node that this resource had in the state when the run began. */
+    /** The unique output `token` of the node that this resource had in the state when the run began. */
     storedToken?: string;
     hasBegunCreate?: true;
     isReplacedWith?: true | undefined;
 }
 
 interface Checked {
-    /** With defaults. */
+    /** The inputs with defaults applied. */
     readonly inputs: Bag;
     readonly intent: Bag;
-    /** From the stored inputs, which follow a change of resource options even without an update. */
+    /**
+     * Resource options such as `protect`. Read from the stored inputs, which Pulumi saves even if it runs no update.
+     */
     readonly storedLifecycle: Lifecycle | undefined;
     readonly hasDefaultLimit: boolean;
     /** `drain` without defaults. */
@@ -65,8 +76,13 @@ interface Checked {
 }
 
 /**
- * What the current program asks for, and how far this run has brought each node. The engine calls `check` only for the targeted resources
- * of an `up` or a preview whose dependencies have not failed, and never in `destroy` or `refresh`. A missing call therefore proves nothing.
+ * The nodes that the current Pulumi program declares, and the progress of each in this run.
+ *
+ * A provider sees one resource at a time, so the SDK passes facts about the whole program to `check` in the hidden
+ * input `intent`. They include the manifest, which lists all declared nodes.
+ *
+ * Pulumi calls `check` only for the targeted resources of an `up` or a preview whose dependencies have not failed, and
+ * never in `destroy` or `refresh`. A missing call therefore does not prove that a node was removed from the program.
  */
 export class Program {
     readonly replacements = new Replacements();
@@ -78,7 +94,10 @@ export class Program {
     private readonly manifests = new Set<unknown>();
     private index: Roster | undefined;
 
-    /** `given`: as the program wrote them. `inputs`: checked, with defaults. */
+    /**
+     * Records a `check` call. `given` are the inputs as the program wrote them; `inputs` are validated and have
+     * defaults applied.
+     */
     checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): void {
         const { owner, host, cluster, lifecycle, role, startupTaints } = inputs;
         if (typeof owner !== "string") return;
@@ -98,7 +117,7 @@ export class Program {
         if (entry.component !== undefined) this.declareComponent(kind, entry.component, intent, cluster);
     }
 
-    /** Reads the manifest that a node carries. */
+    /** Records the nodes that are listed in the manifest of an `intent` input. */
     declare({ manifest, links }: Bag): void {
         if (this.manifests.has(manifest)) return;
         this.manifests.add(manifest);
@@ -140,7 +159,8 @@ export class Program {
         const isReplaced = result.replaces.length > 0;
         const entry = this.entries.get(nodeKey(kind, news["owner"]));
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
-        // A refresh also calls `diff` without `check`, but never with unknown values.
+        // Pulumi calls `diff` without `check` to find the dependents of a resource that it deletes before replacing. A
+        // refresh does so too, but never with unknown values.
         if (entry?.checked === undefined) {
             if (isReplaced && holdsUnknown(news)) this.cascades.add(olds, news);
             return;
@@ -152,7 +172,8 @@ export class Program {
             const [old, deletesFirst] = [asReplaced(olds, entry.checked), result.deleteBeforeReplace];
             if (isReplaced) this.replacements.planned({ old, owner: entry.owner, host, deletesFirst });
         }
-        // A later diff is the refresh of a predecessor that awaits its delete.
+        // Only the first `diff` counts. A second one comes from the refresh of a replaced node that still awaits its
+        // delete.
         if (entry.storedToken !== undefined) return;
         this.noteFormerOwner(entry, olds["owner"]);
         Object.assign(
@@ -210,7 +231,10 @@ export class Program {
         return this.own(node)?.checked?.intent;
     }
 
-    /** Undefined unless the program declares exactly these commands: a delete runs those in the state. */
+    /**
+     * Whether the hook commands are secret. Undefined if they differ from the program's, as the stored commands of a
+     * delete may.
+     */
     hasSecretCommands(node: NodeInputs): boolean | undefined {
         const { inputs, intent } = this.own(node)?.checked ?? {};
         const isSecret = intent?.["hasSecretCommands"];
@@ -226,7 +250,7 @@ export class Program {
         return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
     }
 
-    /** True if the node's component has `bootstrap: true`, also while the ticket is not known yet. */
+    /** True if the node's component has `bootstrap: true`, even if the bootstrap resource has not been created yet. */
     bootstraps(node: Named): boolean {
         return bagOf(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
     }
@@ -248,8 +272,9 @@ export class Program {
     }
 
     /**
-     * The current hooks of a stored node's component. The hooks of a single host are left out, because they may name the successor's
-     * machine. So is `beforeRemove` for a dropped host, whose stored command may have been a safeguard of its own.
+     * The current hooks of a stored node's component. Per-host hooks are excluded, because they may refer to the
+     * machine that replaces this one. For a host that was dropped from the list, `beforeRemove` is excluded too,
+     * because its stored command may be a safeguard specific to that host.
      */
     sharedHooks(node: NodeOutputs): Bag {
         const { checked, component = "" } = this.declared(node) ?? {};
@@ -259,7 +284,10 @@ export class Program {
         return Object.fromEntries(Object.entries(hooks).filter(isShared));
     }
 
-    /** The engine deletes a replaced node either before it starts the successor's create, or at the end of this or a later run. */
+    /**
+     * Returns a value if this node is being deleted before its replacement is created. Pulumi deletes a replaced node
+     * either before the create starts, or at the end of this or a later run.
+     */
     deletedFirst(node: Named & Pick<NodeOutputs, "token">): DeletedFirst | undefined {
         if (this.cascades.has(node)) return { successor: undefined };
         const entry = this.declared(node);
@@ -269,8 +297,9 @@ export class Program {
     }
 
     /**
-     * The hosts of a control plane that this run is expected to reach. All children wait for the first, so if that one was not checked,
-     * the run is targeted and only checked children count. Otherwise a targeted run looks like a full one.
+     * The hosts of a control plane that this run is expected to process. A provider cannot see `--target`, so this is a
+     * guess. All controllers depend on the first: if Pulumi has not checked the first, the run is targeted and only the
+     * checked hosts count. Otherwise all hosts count.
      */
     hostsInRun({ prefix, hosts }: Component): string[] {
         const checked = hosts.filter(({ key }) => this.isChecked("controller", prefix + key));
@@ -283,7 +312,10 @@ export class Program {
         return group !== undefined && ownersOf(group).every((owner) => this.isChecked(group.kind, owner));
     }
 
-    /** The default `cluster.maxControllers` limits the final size: during a replacement the new controllers come on top of it. */
+    /**
+     * Raises the default `cluster.maxControllers` during a replacement, because new controllers join before old ones
+     * leave. An explicit limit is never raised.
+     */
     withRoomToReplace(inputs: NodeInputs): NodeInputs {
         if (this.own(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
         const { cluster } = inputs;
@@ -300,7 +332,7 @@ export class Program {
         return this.entries.get(keyOf(node));
     }
 
-    /** Follows an alias. */
+    /** Finds the declared resource, also under the name that it had before a Pulumi alias renamed it. */
     private declared(node: Named): Entry | undefined {
         const entry = this.byFormerOwner.get(keyOf(node)) ?? this.own(node);
         return entry?.isDeclared === true ? entry : undefined;

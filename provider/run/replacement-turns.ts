@@ -8,38 +8,50 @@ import { keyOf, type Named } from "./program";
 
 /** A resource whose node is being replaced, with its new inputs. */
 export interface Replaced extends Pick<NodeInputs, "owner" | "host" | "role" | "pool"> {
-    /** Of its previous node; undefined if it had none. */
+    /** The cluster of the resource's previous node; undefined if it had none. */
     readonly clusterId: string | undefined;
 }
 
 export interface Turn extends Replaced {
-    /** How many nodes of its control plane or pool may be between their removal and their successor's join. Undefined: any. */
+    /** How many nodes of its control plane or pool may be out of the cluster at once. Undefined means unlimited. */
     readonly limit: number | undefined;
-    /** It has no limit because it has no workloads left, and those with a limit wait until it can take theirs. */
+    /**
+     * The node has no workloads left to evict. Nodes with a `limit` wait until it is replaced, so that it can receive
+     * their pods.
+     */
     readonly goesFirst?: boolean;
     readonly log: Log;
 }
 
 /** Milliseconds. */
 export interface TurnTiming {
-    /** The engine diffs the nodes of a pool back to back. After a pause this long, no further check is expected. */
+    /** How long to wait for another node's preflight check to start. Pulumi diffs the nodes of a pool back to back. */
     readonly quiet: number;
-    /** The engine starts the create right after the delete, unless it has been cancelled in between. */
+    /**
+     * How long to wait for the create after a delete. Pulumi starts it immediately, unless the run was cancelled in
+     * between.
+     */
     readonly start: number;
 }
 
 /**
- * Orders delete-first replacements, which the engine would run all at once (safety.md 32). After a failure the engine starts no
- * further step, so a removal that began then would never get its successor.
+ * Queues `deleteBeforeReplace` replacements, which Pulumi would run all at once (safety.md 32). A node's "turn" lasts
+ * from its removal until its successor, the new node of the same resource, has joined. Each group (a control plane or a
+ * worker pool) has its own queue.
+ *
+ * The queue stops after a failure. Pulumi starts no further step then, so a removed node would not be created again.
  */
 export class ReplacementTurns {
     private readonly queues = new Queues();
-    /** By resource. */
+    /** By resource: the preflight check that its successor can join. */
     private readonly checks = new Map<string, Promise<Turn>>();
-    /** By resource: receives the create that ends a turn. */
+    /** By resource: the callback through which `join` passes the successor's create to the waiting turn. */
     private readonly awaited = new Map<string, (create: Promise<unknown>) => void>();
     private readonly removed = new Set<string>();
-    /** By group: joins that an earlier run left unfinished, and turns that go first. */
+    /**
+     * By group: what the queue waits for first, namely joins that an earlier run left unfinished and turns with
+     * `goesFirst`.
+     */
     private readonly first = new Map<string, Promise<void>[]>();
     /** By group: a host that has not joined after its predecessor was removed. */
     private readonly missing = new Map<string, string>();
@@ -55,7 +67,7 @@ export class ReplacementTurns {
         return result;
     }
 
-    /** Resolves when the node could start, and fails if its rollout has stopped. */
+    /** Resolves when the queue would admit the node. Rejects if a failure has stopped the queue. */
     awaitRoom(turn: Turn): Promise<void> {
         return this.inTurn(turn, () => Promise.resolve());
     }

@@ -2,10 +2,10 @@ import { shareAddress } from "../model/addresses";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 
-/** A node that the engine deletes after creating its successor, or has deleted already. */
+/** A node that is being replaced, and its successor: the new node of the same resource. */
 export interface Replacement {
     readonly old: NodeOutputs;
-    /** Of the successor. */
+    /** The successor's resource identity. `host` is the successor's too. */
     readonly owner: string;
     readonly host: string;
     readonly deletesFirst: boolean;
@@ -15,14 +15,17 @@ type Successor = Pick<NodeInputs, "role" | "owner">;
 
 /** The stored nodes that this run replaces. */
 export class Replacements {
-    /** By the token of the old node. */
+    /** By the old node's unique output `token`. */
     private readonly byToken = new Map<string, Replacement & { isConfirmed: boolean }>();
 
     planned(replacement: Replacement): void {
         this.byToken.set(replacement.old.token, { ...replacement, isConfirmed: false });
     }
 
-    /** The engine checks a resource a second time once it has accepted its replacement, which `protect` prevents. */
+    /**
+     * Call on every `check`. Pulumi checks a resource again after `diff` only if it goes ahead with the replacement,
+     * which it does not for a resource with `protect`.
+     */
     confirm(successor: Successor): void {
         for (const one of this.byToken.values()) one.isConfirmed ||= isReplacedBy(one, successor);
     }
@@ -31,7 +34,10 @@ export class Replacements {
         return [...this.byToken.values()].filter(({ isConfirmed }) => isConfirmed);
     }
 
-    /** Replacements of nodes of the same kind in that cluster, for a resource that is being created. */
+    /**
+     * The node's own replacement, and the confirmed replacements of the same kind (controller or worker) in the
+     * cluster.
+     */
     beside(node: Successor, clusterId: string): Replacement[] {
         return [...this.byToken.values()]
             .filter(({ old }) => old.clusterId === clusterId && kindOf(old.role) === kindOf(node.role))

@@ -25,12 +25,13 @@ interface PrefetchedBinary {
 export class Run {
     /** The user has pressed Ctrl-C. */
     isCancelled = false;
-    /** By `nodeKey`: when the node last stopped waiting for others, on the clock of `performance.now()`. */
+    /** By `nodeKey`: the `performance.now()` at which the node last stopped waiting for other nodes. */
     readonly turnStarts = new Map<string, number>();
     readonly controllers = new KnownControllers();
     /**
-     * The ownership tokens of the resources that this process has seen or created. A delete leaves a host alone that has one of them,
-     * because the node's own replacement has taken the machine over (safety.md 6).
+     * The ownership tokens (random IDs, stored both in the state and on the host) that this process has seen or
+     * created. If a delete finds another of these tokens on its host, the node's replacement has taken the machine
+     * over, and the host is not reset (safety.md 6).
      */
     readonly tokens = new Set<string>();
     readonly permissions = new Permissions();
@@ -48,10 +49,16 @@ export class Run {
     readonly endedClusters = new Set<string>();
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly backups = new Map<string, RunBackups>();
-    /** The state of workers, by cluster and machine. An `up` shows it before its final deletes. */
+    /**
+     * The stored outputs of workers, by cluster and machine ID. An `up` passes them to `diff` before it runs its final
+     * deletes.
+     */
     private readonly workers = new Map<string, Bag>();
 
-    /** The inputs that govern a removal: the stored ones, overridden by the current intent as far as it has reached this process. */
+    /**
+     * The inputs for a removal: the stored inputs, overridden by any current settings that Pulumi has passed to this
+     * process.
+     */
     removalInputs(node: NodeOutputs): NodeInputs {
         const own = this.permissions.addedTo(kindOf(node.role), inputsOf(node));
         const component = this.program.droppedBy(node);
@@ -63,7 +70,8 @@ export class Run {
             ...current,
             drain: currentDrain(current.drain, this.program.explicitDrain(node), component === undefined),
             cluster: { ...current.cluster, minControllers },
-            // Another controller is the last one if the first was dead.
+            // The first controller is normally deleted last. If it was dead and removed early, any other controller can
+            // be the last.
             ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),
         };
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
@@ -75,8 +83,9 @@ export class Run {
     }
 
     /**
-     * From now on, this run erases no healthy node of that cluster (safety.md 31). A failed join or removal also stops restarts. A failed
-     * update decides that itself, because another node's update may be its fix.
+     * Records a failure, after which this run resets no healthy node of that cluster (safety.md 31). A failed join or
+     * removal also blocks restarts of other nodes. For a failed update, the update code decides whether to block them,
+     * because updating another node may be the fix.
      */
     noteFailure(inputs: Bag, isUpdate: boolean): void {
         const listed = controllersIn(inputs["cluster"], []).map(({ host }) => host);

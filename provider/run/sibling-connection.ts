@@ -2,7 +2,10 @@ import { type Bag, bagOf, isBag } from "../model/bag";
 import { type Connection, kindOf, type NodeInputs } from "../model/inputs";
 import { lifecycleIn } from "../model/intent";
 
-/** The most common connection settings in the node's component, else among its kind, else among all checked inputs. */
+/**
+ * Guesses the current SSH settings for a host that the program no longer lists. Returns the most common `connection` in
+ * the node's component, or else among nodes of its kind (controller or worker), or else among all nodes.
+ */
 export function siblingConnection(
     { role, owner }: Pick<NodeInputs, "role" | "owner">,
     checkedInputs: readonly Bag[],

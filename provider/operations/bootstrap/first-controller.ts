@@ -25,8 +25,9 @@ import { survey } from "./survey";
 import { rollBack } from "./ticket";
 
 /**
- * Creates the cluster if the node's host holds this ticket, and leaves the node as an unfinished join for the caller to complete.
- * Returns undefined if the node has to join an existing cluster instead.
+ * Creates the cluster if the node's host holds this ticket, the random ID that permits the stack's one bootstrap (see
+ * `ticket.ts`). The caller then completes the node as it would an interrupted join. Returns undefined if the node has
+ * to join an existing cluster instead.
  */
 export async function bootstrapWith(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<KnownNode | undefined> {
     return attempt(ticket, node, prefetch).catch((error: unknown) => {
@@ -71,14 +72,20 @@ async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<
     return { token: ticket.id, installedBinary: founder.progress.installedBinary };
 }
 
-/** Issuing this ticket removed all others, so any other is newer, and from a stack of the same name in another backend. */
+/**
+ * Refuses if another host holds a ticket, or this host's ticket was overwritten. `issueTicket` removed all older
+ * tickets from the hosts, so another run is bootstrapping them: a stack of the same name in another Pulumi backend.
+ */
 function refuseRival({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Refusal | undefined {
     const taken = [...staleTickets, ...(ticketOn(host)?.token === id ? [] : [host])];
     if (taken.length === 0) return undefined;
     return refuseBootstrap(taken.map(({ address }) => `${address}: another run has begun a bootstrap on it`));
 }
 
-/** A bootstrap that has begun is finished whatever the other hosts show. */
+/**
+ * Builds the context for bootstrapping the first controller (the "founder"), or refuses if one of the other hosts could
+ * not join it later. That check is skipped when resuming an interrupted bootstrap, which must be finished.
+ */
 async function founderFor(
     target: HostView,
     inputs: NodeInputs,

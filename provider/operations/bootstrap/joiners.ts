@@ -25,7 +25,10 @@ import { logOf } from "../reconcile/target";
 
 const PARALLEL_HOSTS = 64;
 
-/** A host that responds and has no k0s. Others are left to their own joins: they may still be booting, or leaving another cluster. */
+/**
+ * A future node whose host is reachable and has no k0s. Other hosts are checked only when they join, because they may
+ * still be booting or leaving another cluster.
+ */
 export interface Joiner extends FutureNode, Machine {
     /** When its probe began and ended, by this process's clock. */
     readonly probed: readonly [number, number];
@@ -62,7 +65,7 @@ export async function refuseJoiners(
             return failed.map(({ refusal }) => [joiner.host.address, refusal]);
         }),
     );
-    // The hook may open the ports.
+    // Skip the port check if there is a `beforeAdd` hook, which may open the firewall.
     const blocked =
         inputs.hooks.beforeAdd.length > 0 ? [] : await blockedJoiners({ target, inputs, peerAddress }, joiners);
     return refuseFutureJoins([...unfit.flat(), ...joinRefusals({ host, inputs }, joiners, version), ...blocked]);
@@ -73,7 +76,7 @@ async function blockedJoiners(first: Endpoint, joiners: readonly Joiner[]): Prom
     const check = async (joiner: Joiner): Promise<JoinRefusals> => {
         const paths = pathsToFirst({ ...joiner, peerAddress: addressOfNode(joiner) }, first);
         const closed = await closedAmong(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch((error: unknown) => {
-            // A host that has just gone away is checked by its own join.
+            // Ignore a host that has become unreachable. Its join repeats this check.
             if (error instanceof MkeError) return [];
             throw error;
         });

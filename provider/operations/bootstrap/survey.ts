@@ -11,14 +11,18 @@ import { probeTarget } from "../reconcile/target";
 
 const HANDSHAKE_SECONDS = 5;
 
-/** Probes the first host, every listed controller and the external address. Changes nothing. */
+/**
+ * Looks for an existing cluster before a bootstrap: probes the first host, every listed controller and the external API
+ * address.
+ */
 export async function survey(target: HostView, inputs: NodeInputs): Promise<Survey> {
     const probes = inputs.cluster.controllers
         .filter(({ host }) => host !== inputs.host)
         .map(({ host, connection }) => probe(openHost(host, connection), inputs));
     const all = Promise.all(probes);
     const own = probe(target, inputs);
-    // One running controller settles the question, so a dead one is not waited for.
+    // One running controller proves that a cluster exists, so stop waiting for the other controllers as soon as one is
+    // found.
     const early = [own, ...probes].map(async (one) => (servesCluster(await one) ? [await one] : all));
     const [first, others] = await Promise.all([own, Promise.race(early)]);
     const isOpen = responds(first) && !others.some(servesCluster);

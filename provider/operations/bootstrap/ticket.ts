@@ -1,4 +1,8 @@
-/** A ticket permits one bootstrap on one machine. One copy is a resource ID in the state, the other a marker (safety.md 27). */
+/**
+ * A ticket is a random ID that permits one bootstrap on one machine. It is stored twice: as a resource ID in Pulumi's
+ * state, and in the host's marker file (`/etc/pulumi-mke/node.json`). A bootstrap requires both copies to match, so a
+ * wiped or replaced host never starts a second cluster (safety.md 27).
+ */
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
@@ -20,7 +24,10 @@ export interface IssuedTicket {
     readonly hostKey?: string | undefined;
 }
 
-/** `inputs`: those of the first node. Issues no ticket if a cluster exists, and refuses if one might. */
+/**
+ * Writes a new ticket to the first controller's host. Returns `NO_TICKET` if a cluster exists, and fails if that cannot
+ * be ruled out.
+ */
 export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
     const none = (why: string): IssuedTicket => {
         logOf(inputs).line(`no bootstrap: ${why}`);

@@ -1,4 +1,7 @@
-/** Builds what the join checks work with, for a join that has not begun. */
+/**
+ * Builds the arguments for running a join's preflight checks early, against the host and cluster as they will be when
+ * the join starts.
+ */
 import type { Host } from "../../adapters/host";
 import { withoutFiles } from "../../adapters/host/without-files";
 import { CONFIG_PATH, TOKEN_PATH } from "../../adapters/k0s/paths";
@@ -22,14 +25,15 @@ import { commandDeadline } from "../../stages/timing";
 import { controllersOf, hostOperationOf } from "../reconcile/operation";
 import type { Round } from "../reconcile/task";
 
-/** The arguments of the join checks. */
 export type FutureJoin = readonly [HostOperation, JoinContext];
 
 export function futureJoin(operation: HostOperation, run: Run, leaving: readonly bigint[] = []): FutureJoin {
     return [operation, { controllers: operation.kind === "worker" ? [] : controllersOf(operation, run), leaving }];
 }
 
-/** The join once the dead nodes in its plan have left, and an interrupted attempt has been rolled back. */
+/**
+ * Simulates the join after the plan's dead nodes have been removed and any interrupted attempt has been rolled back.
+ */
 export function plannedJoin(round: Round<AddOnHost>): FutureJoin {
     const { session, facts, plan } = round;
     const { removeFirst = [], undo } = plan;
@@ -39,7 +43,7 @@ export function plannedJoin(round: Round<AddOnHost>): FutureJoin {
     return futureJoin(undo === undefined ? operation : afterOwnReset(operation), session.run);
 }
 
-/** The second half of a rebuild (safety.md 12). */
+/** Simulates the join in a rebuild, which removes a node and then joins the machine at its address (safety.md 12). */
 export function joinAfterRebuild(round: Round<RebuildRemoval>, host: HostFacts): FutureJoin {
     const { session, facts, plan } = round;
     const { removal, removeFirst = [] } = plan;
@@ -59,7 +63,7 @@ export function joinAfterRebuild(round: Round<RebuildRemoval>, host: HostFacts):
     return futureJoin(rejoining, session.run, removal.member && [removal.member.id]);
 }
 
-/** The machine after a reset of the directories in its own inputs. */
+/** Simulates the machine after a reset has erased the directories that its inputs specify. */
 export function afterOwnReset<M extends Machine>(machine: M): M {
     const { hostFacts, inputs, target, progress } = machine;
     const old = { ...inputs, installedBinary: progress.installedBinary };
@@ -75,7 +79,10 @@ export function afterOwnReset<M extends Machine>(machine: M): M {
 
 const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
 
-/** Hides the files that the predecessor's reset will delete. `host`: as it is now, with the predecessor's marker. */
+/**
+ * Returns a view of `target` without the files that resetting the old node will delete. `host` holds the facts from
+ * before that reset.
+ */
 export function withoutErasedFiles(target: Host, host: HostFacts, old: Predecessor): Host {
     return withoutFiles(target, async (path) => {
         if ([CONFIG_PATH, TOKEN_PATH].includes(path) || isErasedByReset(path, host, old)) return true;

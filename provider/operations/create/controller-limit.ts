@@ -6,8 +6,9 @@ import type { Session } from "../reconcile/session";
 import { probeBriefly } from "../reconcile/target";
 
 /**
- * Warns before a join if `cluster.maxControllers` would refuse a later join of this run. It cannot refuse, because a provider does not
- * see `--target`. `undone`: a member of an interrupted join, which is removed first.
+ * Warns before a join if a later join of this run would exceed `cluster.maxControllers`. It only warns, because
+ * `--target` may exclude the later joins and a provider cannot see that flag. `undone` is the etcd member of an
+ * interrupted join; it is not counted, because it is removed first.
  */
 export async function warnOfTightLimit(
     session: Session,
@@ -38,7 +39,10 @@ function plannedHosts({ run: { program }, inputs, cluster }: Session): string[] 
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
 }
 
-/** A program may list a member under a DNS name or a public address. A host that cannot be probed is not counted. */
+/**
+ * Probes the host for its addresses, because the program may list an etcd member by a DNS name or public address. False
+ * if the probe fails.
+ */
 async function hasYetToJoin({ inputs }: Session, host: string, peers: readonly string[]): Promise<boolean> {
     const { hostKey: _, ...own } = inputs.connection;
     const connection = inputs.cluster.controllers.find((one) => one.host === host)?.connection ?? own;

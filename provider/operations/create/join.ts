@@ -1,4 +1,8 @@
-/** Joins or adopts a node: for a create, for an update that resumes one, and for a rebuild. */
+/**
+ * Joins a node, or adopts one that is already in the cluster. Used by a create, by an update that resumes a failed
+ * create, and by a rebuild (a removal followed by a join). A `Round` is one pass of the reconcile loop: the
+ * connections, the gathered facts, the plan and the lock.
+ */
 import { documentPath } from "../../basics/documents";
 import { HostChangedError, RefusedError } from "../../basics/errors";
 import { removedIn } from "../../cluster/removed-controllers";
@@ -43,9 +47,12 @@ export interface JoinOptions {
     readonly prefetch?: Prefetch;
     /** The node replaces a dead one, so other broken nodes do not block it. */
     readonly isRepair?: boolean;
-    /** Decides whether a new voter releases the lock while its Node starts. Default: never. */
+    /**
+     * Decides whether a controller that has become an etcd voter releases the cluster lock before its Node is Ready.
+     * Default: never.
+     */
     readonly yieldsLock?: (operation: HostOperation) => boolean;
-    /** An earlier round of this join has released the lock. */
+    /** This call completes a join that released the lock early (see `yieldsLock`). */
     readonly hasYielded?: true;
 }
 
@@ -70,13 +77,19 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined
     };
 }
 
-/** Plans again once cloud-init has finished. */
+/**
+ * Waits for cloud-init if it is running, then throws `HostChangedError`, which makes the reconcile loop probe and plan
+ * again.
+ */
 export async function awaitFirstBoot({ session: { target, inputs }, facts: { host } }: Round): Promise<void> {
     if (host?.runsCloudInit === true && (await waitForCloudInit(machineOn(target, inputs, host))))
         throw new HostChangedError({ stage: PROBE_STAGE, host: inputs.host, what: "cloud-init has finished" });
 }
 
-/** Records the machine behind a new node, so that deletes leave it alone (safety.md 30) and its clones do not join (safety.md 4). */
+/**
+ * Records a new node's machine ID, so that no delete of this run resets the machine (safety.md 30) and no clone of it
+ * joins (safety.md 4).
+ */
 export function recordAdd(run: Run, { host, inputs }: Facts, plan: AddOnHost | Refusal | LeaveAlone): void {
     if (host === undefined) return;
     run.program.reached(inputs, host.machineId);
@@ -92,14 +105,20 @@ function planAgain(options: JoinOptions, round: PoolRound): Promise<Round<AddOnH
     return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
 }
 
-/** Nothing is removed for a host that could not join afterwards. An interrupted join has passed these checks already. */
+/**
+ * Checks that the host can join before any dead node is removed to make way for it. An interrupted join has passed
+ * these checks already.
+ */
 async function checkSuccessor({ prefetch }: JoinOptions, round: Round<AddOnHost>): Promise<void> {
     if (round.plan.undo !== undefined) return;
     const [operation, context] = plannedJoin(round);
     await checkAheadOfJoin({ ...operation, prefetched: prefetch?.pathFor(operation) }, context);
 }
 
-/** Joins a node that may be the successor of a dead one (safety.md 25). */
+/**
+ * Joins a new node. If it replaces a dead node, the join is a repair, which other unhealthy nodes do not block
+ * (safety.md 25).
+ */
 async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
     const { session, facts, plan } = round;
     const failedJoin = session.run.failures.stoppedBy(facts.cluster.helper.clusterId, "joins");
@@ -129,13 +148,17 @@ async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<J
     }
 }
 
-/** True if the node that it replaces is gone already: removed by a sibling, by an interrupted run, or by a delete that came first. */
+/**
+ * True if the new node replaces a dead node that was already removed: by another join, an interrupted run or an earlier
+ * delete.
+ */
 async function followsDeadNode({ session, facts: { cluster } }: Round, succession: Succession): Promise<boolean> {
     const { kind, isPermitted, named, replaced } = succession;
     if ((!isPermitted && named.length === 0) || cluster.nodes.every(({ ready }) => ready)) return false;
     if (replaced.some(({ node }) => livenessOf(node, cluster).life === "dead")) return true;
     if (kind === "worker") return false;
-    // A removal notes the machine ID only if the host responded.
+    // A removal records the machine ID only if the host responded, so a record without the ID indicates a dead
+    // controller.
     const latest = removedIn(await session.cluster.kube.clusterAnnotations()).at(-1);
     return latest !== undefined && latest.machineId === undefined;
 }
@@ -155,7 +178,8 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
             subject.kind === "controller" ? controllersOf(subject, run) : [],
             given,
         );
-    // A join compares versions itself, once the host is checked.
+    // A plain join skips this check for upgrades in progress here, because its pipeline runs it after checking the
+    // host.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseWhileVersionsMove(operation);
     const origin = facts.state.origin ?? originOf(plan);
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });

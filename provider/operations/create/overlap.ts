@@ -1,4 +1,6 @@
-/** Lets the next controller join etcd while the previous one waits for its Node (safety.md 14). */
+/**
+ * Lets the next controller join etcd while the previous controller waits for its Node to become Ready (safety.md 14).
+ */
 import { NO_LOCK } from "../../lock/no-lock";
 import { waitForNode } from "../../stages/node/wait-for-node";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
@@ -7,7 +9,10 @@ import { reconcile } from "../reconcile/loop";
 import { newNode, type Node, withSession } from "../reconcile/session";
 import { type Joined, type JoinOptions, joinTask } from "./join";
 
-/** Joins a node. A new voter with a kubelet releases the lock if another controller needs it, and takes it again once its Node is Ready. */
+/**
+ * Joins a node. Once a controller with a kubelet is an etcd voter, it releases the cluster lock if another controller
+ * is waiting to join. When its Node is Ready, it takes the lock again to complete the join.
+ */
 export async function joinOverlapping(node: Node, options: JoinOptions): Promise<Joined> {
     const { run, inputs } = node;
     // Both are set once the node is a voter with a ready API server.

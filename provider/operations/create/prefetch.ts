@@ -22,22 +22,31 @@ import type { Round } from "../reconcile/task";
 
 type ClusterAccess = Pick<Prefetching, "cluster" | "clusterFacts">;
 
-/** Controllers join one at a time, and workers after them. Their binaries and image bundles are copied up front, in parallel and without the lock. */
+/**
+ * Copies the k0s binary and image bundles to hosts ahead of their joins, in parallel and without the cluster lock. This
+ * saves time because controllers join one at a time, and workers after them. A controller also copies to its
+ * "dependents": the nodes whose operations Pulumi starts only after that controller has finished.
+ */
 export class Prefetch {
     private toDependents: Promise<void> | undefined;
-    /** Dependents that are still queued by then copy the binary themselves, so that a large pool does not delay the controllers. */
+    /**
+     * Set when this node's operation ends. Queued copies are then skipped, so that a large worker pool does not delay
+     * the controllers. Those nodes copy the binary during their own joins.
+     */
     private isFinished = false;
 
     private constructor(private readonly node: Node) {}
 
-    /** Runs a create or an update. No copy outlives it, and files that will not be used are removed. */
+    /**
+     * Runs a create or an update, then waits for the copies in progress and removes the files that will not be used.
+     */
     static async during<T>(node: Node, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
         const { inputs, run } = node;
         const prefetch = new Prefetch(node);
         const unused = [keyOf(inputs)];
         try {
             const result = await action(prefetch);
-            // The join has moved them into place.
+            // The join has moved the bundles into place, so there is nothing to clean up.
             run.prefetchedBundles.delete(keyOf(inputs));
             return result;
         } catch (error) {
@@ -50,14 +59,20 @@ export class Prefetch {
         }
     }
 
-    /** The file that was copied for this node, unless its machine or its source turned out to be another. */
+    /**
+     * The path of the binary that was copied for this node. Undefined if the machine or the `k0s` inputs have changed
+     * since the copy.
+     */
     pathFor({ inputs, hostFacts }: Pick<Machine, "inputs" | "hostFacts">): string | undefined {
         const file = this.node.run.prefetched.get(keyOf(inputs));
         const isSame = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
         return isSame ? file.path : undefined;
     }
 
-    /** A controller that joins alone keeps no other waiting, so it receives nothing until all its checks have passed. */
+    /**
+     * Starts the copies before a controller takes the lock. If no other node is joining, an early copy saves no time,
+     * so nothing is written to the host until its preflight checks have passed.
+     */
     async beforeJoin({ session, facts, plan }: Round<AddOnHost>): Promise<void> {
         const { log, cluster, run } = session;
         const { host: hostFacts } = plan;
@@ -111,7 +126,7 @@ export class Prefetch {
         if (path === undefined) return;
         const { inputs, log, target } = receiver;
         const { machineId } = receiver.hostFacts;
-        // Not bound to the marker, which the join changes.
+        // Verify only the machine ID before deleting, because the join rewrites the host's ownership file.
         const remove = (): Promise<void> =>
             target
                 .onMachine({ machineId })
@@ -126,7 +141,7 @@ export class Prefetch {
         if (this.isFinished || prefetchedBundles.has(keyOf(inputs))) return;
         if (Object.keys(bundlesOf(inputs)).length === 0) return;
         const made: PrefetchedPaths = { files: [], directories: [] };
-        // Not bound to the marker, which the join changes.
+        // Verify only the machine ID before deleting, because the join rewrites the host's ownership file.
         const { material } = target.onMachine({ machineId: receiver.hostFacts.machineId });
         prefetchedBundles.set(keyOf(inputs), () =>
             material

@@ -1,4 +1,7 @@
-/** Deletes of nodes whose cluster no longer exists (safety.md 24). */
+/**
+ * Deletes nodes after the "end" of their cluster: the removal of its last controller, which destroys the cluster
+ * (safety.md 24).
+ */
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellWord } from "../../basics/shell";
@@ -16,7 +19,10 @@ import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reco
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
 
-/** Resets the host if the end of its cluster is on record, in this run or in the host's marker. Returns false otherwise. */
+/**
+ * Handles the delete and returns true if the cluster is known to be destroyed: either this run destroyed it, or the
+ * host's marker file (`/etc/pulumi-mke/node.json`) records that. Otherwise returns false and changes nothing.
+ */
 export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
     const { inputs, run, state } = node;
     const isRecorded = state.clusterId !== undefined && run.endedClusters.has(state.clusterId);
@@ -29,7 +35,10 @@ export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
     return true;
 }
 
-/** For a delete that found no cluster on any controller: a killed run may have removed this one up to its marker, which held the record. */
+/**
+ * For a delete that found no cluster on any controller: true if this controller's host is already reset. That happens
+ * if a run is killed after it deletes the last controller's marker file, but before Pulumi saves the state.
+ */
 export async function wasErasedAtEnd(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
@@ -69,7 +78,10 @@ function probe(target: HostView, node: Node): Promise<HostFacts | undefined> {
     });
 }
 
-/** Leaves the wait for a silent host to the ordinary removal, which can ask the cluster whether the host is dead. */
+/**
+ * Probes with a short timeout. Waiting longer is left to the ordinary removal, which can ask the cluster whether the
+ * host is dead.
+ */
 function probeOnce(target: HostView, node: Node): Promise<HostFacts | undefined> {
     const { inputs, run } = node;
     if (run.silent.isLost(inputs.host)) return Promise.resolve(undefined);
@@ -101,7 +113,10 @@ function logSkipped(inputs: NodeInputs, why: string): void {
     for (const line of [why, ...skippedHooks(inputs)]) logOf(inputs).line(line, "quiet");
 }
 
-/** Adds the way out for a delete that reached no controller. It stays refused, because a network outage looks the same. */
+/**
+ * Adds `pulumi state delete` instructions to the error of a delete that reached no controller. The delete still fails,
+ * because a network outage is indistinguishable from a destroyed cluster.
+ */
 export function withStateDeleteAdvice(
     error: ConnectionError,
     { owner, role, clusterId = "" }: NodeOutputs,

@@ -1,4 +1,8 @@
-/** The checks of a join, run before a delete-first replacement resets the predecessor (safety.md 32). */
+/**
+ * With `deleteBeforeReplace`, the old node (the predecessor) is reset before the new node (the successor) joins. This
+ * module runs the successor's preflight checks first, so that no node is removed for a replacement that could not join
+ * (safety.md 32).
+ */
 import { machineOf } from "../../adapters/host/machine";
 import { Deadline } from "../../basics/deadline";
 import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
@@ -36,7 +40,10 @@ import { isAwaited } from "../../decide/workloads/recovery";
 import { evictablePods } from "../../stages/workloads/recovery";
 import { readNotes } from "../../stages/workloads/notes";
 
-/** Asks only the cluster. If it cannot be asked, the node counts as serving, and the removal reports why. */
+/**
+ * True if the cluster reports the node as in service. Also true if the cluster is unreachable; the removal reports that
+ * error later.
+ */
 export async function servesNow(node: Node): Promise<boolean> {
     const cluster = await optional(withSession(node, clusterOf));
     return cluster === undefined || isServing(node.state, cluster);
@@ -62,7 +69,7 @@ export async function wasDrained(node: StoredNode): Promise<boolean> {
 export interface Replacement {
     readonly run: Run;
     readonly old: NodeOutputs;
-    /** The successor's. */
+    /** The successor's inputs. */
     readonly inputs: NodeInputs;
     /** The predecessor is healthy, so its host is expected to respond. */
     readonly serves: boolean;
@@ -86,10 +93,10 @@ export function withSuccessor<T>(
     const isSameAddress = shareAddress([inputs.host], [old.host]);
     const node: Node = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
     return withSession(node, async (session) => {
-        // The removal refuses to destroy the cluster.
+        // No check is needed: the removal itself refuses to remove the only controller.
         if (session.isAlone) return use({ skipped: "its predecessor is the only controller" });
         const host = await probe(session, serves);
-        // Without the old machine at its address, the removal resets nothing.
+        // No check is needed if the old machine is no longer at its address, because the removal then resets nothing.
         if (host === undefined) return use({ skipped: "the host is unreachable, or has another SSH host key" });
         if (isSameAddress && !isMachineOf(old, host)) return use({ skipped: "another machine has its address" });
         return use(await planSuccessor(session, replacement, host));
@@ -156,7 +163,8 @@ async function planSuccessor(
     recordAdd(run, facts, plan);
     if (isRefusal(plan)) return plan;
     if (!isJoin(plan)) return { facts, plan, join: undefined };
-    // Bound to the machine as it is now, with its marker.
+    // Remote commands verify the machine's identity, so they must use its real facts (`found`), not the simulated
+    // reset.
     const machine = opened.target.onMachine(machineOf(found));
     const target = isReset ? withoutErasedFiles(machine, found, predecessor) : machine;
     const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
@@ -164,13 +172,19 @@ async function planSuccessor(
     return { facts, plan, join: futureJoin({ ...operation, target }, run) };
 }
 
-/** A controller's removal checks the other Nodes itself when its turn comes, and a join that may remove dead nodes tolerates them. */
+/**
+ * Hides NotReady Nodes from the join checks in two cases: for a controller, whose removal checks the other Nodes when
+ * it starts, and for a join that may remove dead nodes, which tolerates them.
+ */
 function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
     if (inputs.role === "worker" && !mayRemoveDead(inputs)) return cluster;
     return { ...cluster, nodes: cluster.nodes.filter(({ ready }) => ready) };
 }
 
-/** The running node can name other controllers; after its reset, only the program and the state can. */
+/**
+ * Refuses if the controller in use (the helper) was discovered only through the running predecessor. After the reset,
+ * the successor can find only the controllers in the program and the state.
+ */
 function refuseWithoutHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
     if (candidatesFor(node, undefined).some(({ host }) => host === helper.address)) return undefined;
     return {

@@ -1,4 +1,7 @@
-/** Replacements that remove a node before its successor joins (safety.md 32). */
+/**
+ * Handles `deleteBeforeReplace`, which removes a node before its successor (the resource's new node) joins. Such
+ * replacements are queued: a node's `Turn` lasts from its removal until its successor has joined (safety.md 32).
+ */
 import { refusedBy } from "../../decide/plans/refusal";
 import { checkRunGuards } from "../../decide/plans/run-guards";
 import { withLogins } from "../../inputs/controllers";
@@ -14,8 +17,9 @@ import { checkSuccessor, runsWorkloadsNow, servesNow, wasDrained } from "./check
 import { deleteInRun } from "./delete-in-run";
 
 /**
- * For `diff`, in an update. Under `--continue-on-error` the engine never exits after a failed delete-first delete, whereas an error
- * from `diff` ends the run. So the successor is checked here, and the last node of a component waits here for the others.
+ * Called from `diff` during `pulumi up`, to fail there rather than in `delete`. With `--continue-on-error`, Pulumi
+ * hangs if the delete of such a replacement fails, whereas an error from `diff` ends the run. So the successor is
+ * checked here, and the last node of a component waits here for the others.
  */
 export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
     const turn = await checkedTurn(run, old);
@@ -34,7 +38,10 @@ export async function beforeSuccessor(run: Run, old: NodeOutputs, removal: () =>
     return turn === undefined ? removal() : run.turns.remove(turn, removal);
 }
 
-/** Undefined unless the engine has shown the successor's inputs. */
+/**
+ * Checks that the successor can join, and decides how the node is queued. Undefined if Pulumi has not passed the new
+ * inputs to `check`.
+ */
 function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
     const given = run.program.deletedFirst(old)?.successor;
     if (given === undefined) return undefined;
@@ -43,7 +50,8 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
         const node = newNode(run, run.removalInputs(old), old);
         const serves = await servesNow(node);
         await checkSuccessor(run, old, successor, serves);
-        // A broken node does not wait: the healthy nodes ahead of it may be waiting for its removal.
+        // A broken or already drained node skips the queue, because the healthy nodes in the queue may be waiting for
+        // its removal.
         const resumes = await wasDrained(node);
         const limit =
             serves && !resumes
@@ -54,7 +62,10 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
     });
 }
 
-/** Undefined for a worker without `maxUnavailable`. Those go one at a time only if they run workloads. */
+/**
+ * How many nodes may be replaced at once. Undefined for a worker without `maxUnavailable`, whose limit depends on
+ * whether it runs workloads.
+ */
 function limitFor({ program }: Run, node: NodeInputs): number | undefined {
     const { role, pool } = node;
     if (role !== "worker") return 1;

@@ -3,9 +3,13 @@ import { keyIn } from "../../model/intent";
 import type { Run } from "../../run/run";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
 
-/** What the run knows by now about the delete of this stored node. */
+/**
+ * Collects what the safety checks of a delete need to know about the rest of this Pulumi run: declared nodes, failures
+ * and replacements.
+ */
 export function deleteInRun({ program, failures }: Run, node: NodeOutputs): DeleteInRun {
-    // A component without hosts appears only in the manifest.
+    // A component with an empty host list has no child for Pulumi to check, so `droppedBy` does not know it. Search all
+    // declared groups too.
     const group = program.groups().find(({ prefix, isComponent }) => isComponent && keyIn(prefix, node) !== undefined);
     return {
         node,

@@ -107,8 +107,8 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
 }
 
 /**
- * A healthy controller first removes the dead ones that were dropped with it: they block it, and the engine does not
- * start their deletes while it depends on them.
+ * Plans the delete. A healthy controller first removes any dead controllers that were dropped from the program with it.
+ * Their etcd members would block its removal, and if it depends on their resources, Pulumi deletes them only after it.
  */
 function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone | Refusal {
     const { run, state } = node;
@@ -130,7 +130,10 @@ function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone
     return unblocking.length > 0 ? { ...plan, passesWithOthers: true } : plan;
 }
 
-/** `destroy` declares nothing. It drops all hosts of a control plane that has opted in, with the settings that this node has stored. */
+/**
+ * The component that no longer lists this node. `pulumi destroy` does not run the program, so a control plane with
+ * `onDestroy: "reset"` is treated as having an empty host list and this node's stored settings.
+ */
 function droppingComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
     const isDestroy = run.program.nodes().length === 0;
@@ -142,7 +145,7 @@ function guardDelete({ run, state }: NodeToDelete, facts: Facts): Refusal | unde
     return checkRunGuards(deleteInRun(run, state), { ...facts, isLast: isLastController(facts) });
 }
 
-/** The last controller is its own helper, and removing it destroys the cluster (safety.md 24). */
+/** Removes the last controller, which destroys the cluster (safety.md 24). */
 async function destroyCluster(round: Round): Promise<void> {
     const { host, state } = round.facts;
     if (host === undefined) return;
@@ -170,7 +173,10 @@ async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInput
     return current;
 }
 
-/** The resource stays in the state, so that the next run resets the host. */
+/**
+ * The error for a node that has left the cluster but was not reset. Failing keeps the resource in the state, so the
+ * next run retries the reset.
+ */
 function notReset(host: string, { what, evidence, advice = "", topic }: Refusal): RefusedError {
     return new RefusedError({
         ...{ stage: "resetting", host, topic, what: `the host was not reset: ${what}`, output: evidence.join("\n") },

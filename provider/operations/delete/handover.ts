@@ -1,4 +1,7 @@
-/** Connects a delete with what the program says about its applications (safety.md 38). */
+/**
+ * Collects what a delete needs in order to move the node's workloads safely (the "handover"): which nodes replace it,
+ * whether it is still in service, and whether the program lets a failed drain continue (safety.md 38).
+ */
 import type { RemovePlan } from "../../decide/plans/plan";
 import { isServing } from "../../decide/state/dead";
 import { planSuccession } from "../../decide/workloads/successors";
@@ -17,7 +20,8 @@ import { unitOf } from "../../decide/state/scenario";
 export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Facts, plan: RemovePlan): Handover {
     const inRun = deleteInRun(run, state);
     const drain = run.program.explicitDrain(state);
-    // A Node stays Ready for a while after an interrupted removal has stopped k0s or requested the leave.
+    // Ready does not prove that the node is in service: a Node stays Ready for a while after an interrupted removal has
+    // stopped k0s or asked the member to leave etcd.
     const isMember = plan.member !== undefined && plan.steps.leave === "leave" && plan.object?.leave !== true;
     const wasStopped =
         host !== undefined &&

@@ -1,4 +1,7 @@
-/** Prepares a node for its upgrade or maintenance, before any node's turn and without a lock. */
+/**
+ * Prepares a node for its upgrade or maintenance. Runs without a lock, before the rollout takes any node out of
+ * service.
+ */
 import { PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
@@ -24,7 +27,10 @@ interface NotDue {
     readonly version: string | undefined;
 }
 
-/** Checks the node and stages the binary. The first controller does so for the nodes that wait for it, too. */
+/**
+ * Checks the node, copies the new k0s binary to it, and returns the rollout queue that it must wait in. The first
+ * controller to be upgraded also prepares the nodes that depend on it.
+ */
 export function prepare(node: StoredNode): Promise<TurnQueue | NotDue> {
     // If the cluster is down, the ordinary update decides whether to fail or to store the inputs.
     const notDue = (): NotDue => ({ version: undefined });
@@ -33,7 +39,10 @@ export function prepare(node: StoredNode): Promise<TurnQueue | NotDue> {
     );
 }
 
-/** Does not wait for transient states, because whichever operation follows does. */
+/**
+ * Plans once, without waiting for transient cluster states to pass. The upgrade or update that follows does that
+ * waiting.
+ */
 async function checkAndStage(session: Session, olds: NodeOutputs): Promise<End<TurnQueue | NotDue>> {
     const facts = await gatherFacts(session, "upgrade");
     const plan = decideUpdate(facts, editOf(olds, facts.inputs));

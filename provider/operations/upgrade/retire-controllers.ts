@@ -10,8 +10,9 @@ import { remove } from "../delete/delete";
 import { logOf } from "../reconcile/target";
 
 /**
- * A kubelet must not be a minor version ahead of any API server, but Pulumi deletes last. So a worker first runs the deletes of the older
- * controllers that this run has replaced. Pulumi's own deletes then find nothing left to do (safety.md 26).
+ * Removes replaced controllers that run an older minor version before a worker moves to the new version. A kubelet must
+ * not be newer than any API server, but Pulumi deletes replaced resources only at the end of the update. Pulumi's own
+ * deletes then find nothing left to do (safety.md 26).
  */
 export async function retireOldControllers(run: Run, worker: NodeInputs): Promise<void> {
     const target = upgradeTarget(worker);
@@ -33,7 +34,10 @@ export async function retireOldControllers(run: Run, worker: NodeInputs): Promis
     await run.rolloutOf(first.clusterId).retireOnce(() => removeAll(run, olds));
 }
 
-/** After a refusal the workers stay on the old version: failing them would keep Pulumi from reaching the deletes that may lift it. */
+/**
+ * A refused removal only warns, and the workers stay on the old version. Failing the worker would stop Pulumi before
+ * its final deletes, which may remove the cause of the refusal.
+ */
 async function removeAll(run: Run, olds: readonly NodeOutputs[]): Promise<void> {
     for (const old of olds.filter((one) => !run.inFlight.hasRemoved(one.host))) {
         const log = logOf(inputsOf(old));

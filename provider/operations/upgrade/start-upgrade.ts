@@ -1,4 +1,7 @@
-/** What the first controller at a new version does for the whole cluster, whether it is upgraded or joins. */
+/**
+ * The first controller at a new k0s version, whether it is upgraded or joins, prepares the upgrade of its "dependents":
+ * the nodes whose updates Pulumi starts only after that controller has finished.
+ */
 import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";
 import { pendingUpgrade, type Skipped } from "../../decide/plans/dependents";
@@ -37,7 +40,7 @@ export async function prepareUpgradeByJoin(round: Round): Promise<void> {
     const { session, facts } = round;
     const upgrade = upgradeByJoin(facts.inputs, facts.cluster);
     if (upgrade?.isFirst !== true || facts.host === undefined) return;
-    // Staging on other hosts does not count as progress of this node.
+    // Work on a copy of the node, because copying files to other hosts must not count as progress of this node's join.
     const operation = hostOperationOf({
         ...round,
         session: { ...session, node: { ...session.node } },
