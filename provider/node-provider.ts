@@ -50,15 +50,15 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     /**
      * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
      */
-    const readable = (outs: Bag): NodeOutputs => {
+    const migrate = (outs: Bag): NodeOutputs => {
         const { assertReadable, migratedOutputs } = load.migrations();
         assertReadable(outs);
-        const today = migratedOutputs(outs);
-        remember(today);
-        return today as unknown as NodeOutputs;
+        const migrated = migratedOutputs(outs);
+        remember(migrated);
+        return migrated as unknown as NodeOutputs;
     };
     const refreshed = async (id: string, outs: Bag): Promise<{ id?: string; props?: Bag }> => {
-        const kept = readable(outs);
+        const kept = migrate(outs);
         const { id: found, props } = await asOperation(() => load.read().read(run, id, kept));
         // Without an id Pulumi takes the resource out of its state.
         return found === undefined || props === undefined
@@ -66,22 +66,26 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
     /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
-    const withResultLine = async <T>(bag: Bag, didBy: (result: T) => string, action: () => Promise<T>): Promise<T> => {
+    const withResultLine = async <T>(
+        bag: Bag,
+        verbFor: (result: T) => string,
+        action: () => Promise<T>,
+    ): Promise<T> => {
         const called = performance.now();
         const result = await action();
         const started = Math.max(called, run.turnStarts.get(nodeKey(kind, bag["owner"])) ?? 0);
         const log = rowLog(load.state().rowOf(bag), "status");
-        log.line(`${didBy(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
+        log.line(`${verbFor(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
         return result;
     };
     /** Runs an operation that changes a node, and logs its result. */
     const change = <T>(
         bag: Bag,
-        didBy: (result: T) => string,
+        verbFor: (result: T) => string,
         action: () => Promise<T>,
         isUpdate = false,
     ): Promise<T> =>
-        asOperation(() => withResultLine(bag, didBy, action)).catch((error: unknown) => {
+        asOperation(() => withResultLine(bag, verbFor, action)).catch((error: unknown) => {
             run.noteFailure(withLogins(bag), isUpdate);
             throw error;
         });
@@ -121,7 +125,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 const mayMove = isReplaced && kind === "worker";
                 run.controllers.remember(withLogins({ ...news, clusterId: olds["clusterId"] }), mayMove);
                 if (review.isAboutToDelete(news, result))
-                    await asOperation(() => load.deleteFirst().prepareReplacement(run, readable(olds)));
+                    await asOperation(() => load.deleteFirst().prepareReplacement(run, migrate(olds)));
                 return result;
             }),
 
@@ -140,7 +144,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async read(id, outs) {
             // A `read` that throws would abort the refresh of the whole stack.
-            if (load.migrations().isLater(outs)) return leaveLater(id, outs);
+            if (load.migrations().isLater(outs)) return skipNewerState(id, outs);
             const result = await toldOnce(nameOf(outs), () => refreshed(id, outs));
             // Otherwise the resource's row in Pulumi's display would keep showing the last progress message.
             logOf(outs).status?.("refreshed");
@@ -149,7 +153,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async update(id, olds, news) {
             remember(news);
-            const [kept, given] = [readable(olds), asChecked(news)];
+            const [kept, given] = [migrate(olds), asChecked(news)];
             const update = (): ReturnType<Operations["update"]> => load.update().update(run, id, kept, given);
             const { outs } = await change(
                 { ...news, clusterId: kept.clusterId },
@@ -168,7 +172,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 change(
                     outs,
                     () => "deleted",
-                    () => load.delete().remove(run, readable(outs)),
+                    () => load.delete().remove(run, migrate(outs)),
                 ),
             ),
     };
@@ -196,7 +200,7 @@ function asChecked({ [STORED_MANIFEST]: _, [STORED_LIMIT]: _limit, ...inputs }: 
     return inputs as unknown as GivenInputs;
 }
 
-function leaveLater(id: string, outs: Bag): { id: string; props: Bag } {
+function skipNewerState(id: string, outs: Bag): { id: string; props: Bag } {
     logOf(outs).line("its state was written by a later version of pulumi-mke and is left unchanged", "quiet");
     return { id, props: outs };
 }

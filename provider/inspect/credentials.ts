@@ -31,7 +31,7 @@ export async function credentialsFor(
     const { helper, helperFacts, kube, etcd } = cluster;
     const { ca, cert, key } = await readKubeCredentials(helper, helperFacts.dataDir, deadline);
     const admin = client.user === undefined ? { cert, key } : undefined;
-    const name = nameOf(client);
+    const name = storageKeyOf(client);
     for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
         const before = await etcd.kept(name);
         const kept = before && clientIn(before.content);
@@ -60,7 +60,7 @@ function issue(
  * The certificate's key in etcd. It covers `expiresAfter`, so that changing the lifetime issues a new certificate
  * immediately.
  */
-function nameOf({ user, groups, expiresAfter }: Client): string {
+function storageKeyOf({ user, groups, expiresAfter }: Client): string {
     if (user === undefined) return "kubeconfigs/admin";
     const client = JSON.stringify([user, [...new Set(groups)].sort(), expiresAfter]);
     return `kubeconfigs/${createHash("sha256").update(client).digest("hex")}`;
@@ -91,11 +91,11 @@ export function isDue(
 ): boolean {
     const certificate = new X509Certificate(cert);
     if (!certificate.verify(new X509Certificate(ca).publicKey)) return true;
-    const end = endOf(certificate);
+    const end = expiryOf(certificate);
     if (now < (Date.parse(certificate.validFrom) + end) / 2) return false;
-    return next === undefined || endOf(new X509Certificate(next)) > end;
+    return next === undefined || expiryOf(new X509Certificate(next)) > end;
 }
 
-function endOf({ validTo }: X509Certificate): number {
+function expiryOf({ validTo }: X509Certificate): number {
     return Date.parse(validTo);
 }

@@ -101,8 +101,8 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
 
 function stateAfter(next: Foresight, drift: readonly string[]): HostState {
     if ("refused" in next) return "refused";
-    const isThere = next.does === "adopt" || next.does === "nothing";
-    return isThere && drift.length === 0 ? "as-described" : "drift";
+    const isUpToDate = next.does === "adopt" || next.does === "nothing";
+    return isUpToDate && drift.length === 0 ? "as-described" : "drift";
 }
 
 /** Classifies the host by the decision table in docs/node-matrix.md, even if its operations would be refused. */
@@ -120,15 +120,15 @@ function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" |
 }
 
 function foresightsOf({ create, known, stepsOf }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
-    const adding = (plan: Exclude<DryRun["create"], Refusal>): Foresight => ({
+    const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): Foresight => ({
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
         steps: stepsOf(plan),
         notes: plan.notes,
     });
     return {
-        create: isRefusal(create) ? refusal(create) : adding(create),
-        update: known === undefined ? NO_NODE : updating(known.update, adding, stepsOf),
-        delete: known === undefined ? NO_NODE : removing(known.remove, stepsOf),
+        create: isRefusal(create) ? refusal(create) : describeAdd(create),
+        update: known === undefined ? NO_NODE : describeUpdate(known.update, describeAdd, stepsOf),
+        delete: known === undefined ? NO_NODE : describeRemoval(known.remove, stepsOf),
     };
 }
 
@@ -136,16 +136,16 @@ const NO_NODE: Foresight = { does: "nothing", steps: [], notes: ["the host is no
 
 type Known = NonNullable<DryRun["known"]>;
 
-function updating(
+function describeUpdate(
     plan: Known["update"],
-    adding: (plan: Exclude<DryRun["create"], Refusal>) => Foresight,
+    describeAdd: (plan: Exclude<DryRun["create"], Refusal>) => Foresight,
     stepsOf: DryRun["stepsOf"],
 ): Foresight {
     switch (plan.kind) {
         case "refuse":
             return refusal(plan);
         case "add":
-            return adding(plan);
+            return describeAdd(plan);
         case "finish":
             return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
@@ -173,7 +173,7 @@ function updating(
     }
 }
 
-function removing(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): Foresight {
+function describeRemoval(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): Foresight {
     switch (plan.kind) {
         case "refuse":
             return refusal(plan);

@@ -36,10 +36,10 @@ export interface Inspection {
  * Placeholder for the organisation, project and stack of a node that comes from a hosts file. It matches no real
  * resource.
  */
-const NOBODY = "nobody/nothing/none";
+const PLACEHOLDER_STACK = "nobody/nothing/none";
 
 export function subjectOf({ kind, name, args }: DescribedNode): Subject {
-    return { name, inputs: completeInputs(kind, { ...args, owner: `${NOBODY}/${name}` }) };
+    return { name, inputs: completeInputs(kind, { ...args, owner: `${PLACEHOLDER_STACK}/${name}` }) };
 }
 
 export function subjectInStack({ name, outs }: StackNode): Subject {
@@ -65,8 +65,8 @@ export async function inspect(
     const run = new Run();
     const given = clustersOf(subjects);
     let done = 0;
-    const telling = async <T>(what: string, look: Promise<T>): Promise<T> => {
-        const found = await look;
+    const withProgress = async <T>(what: string, task: Promise<T>): Promise<T> => {
+        const found = await task;
         done += 1;
         told(what, done, subjects.length + given.length);
         return found;
@@ -75,8 +75,8 @@ export async function inspect(
         const blank = bootstrap ? await inspectBootstrap(subjects, timeout) : undefined;
         if (blank !== undefined) return { hosts: blank, clusters: [] };
         const [hosts, clusters] = await Promise.all([
-            Promise.all(subjects.map((subject) => telling(subject.name, lookAtHost(run, subject, timeout)))),
-            Promise.all(given.map((cluster) => telling("the cluster", clusterFor(cluster, timeout)))),
+            Promise.all(subjects.map((subject) => withProgress(subject.name, inspectHost(run, subject, timeout)))),
+            Promise.all(given.map((cluster) => withProgress("the cluster", inspectCluster(cluster, timeout)))),
         ]);
         return { hosts, clusters };
     } finally {
@@ -84,12 +84,12 @@ export async function inspect(
     }
 }
 
-async function lookAtHost(run: Run, { name, inputs, state }: Subject, timeout: number): Promise<HostReport> {
+async function inspectHost(run: Run, { name, inputs, state }: Subject, timeout: number): Promise<HostReport> {
     const { host, role, timeouts } = inputs;
     const described = { name, host, role };
     try {
-        const patient = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
-        return allPrintable(hostReportOf(described, await dryRun(run, patient, state)));
+        const withTimeout = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
+        return allPrintable(hostReportOf(described, await dryRun(run, withTimeout, state)));
     } catch (error) {
         const hasNoHelper = error instanceof MkeError && error.details.stage === FINDING_HELPER;
         return { ...unknownHost(described, messageOf(error)), ...(hasNoHelper && { clusterUnavailable: true }) };
@@ -104,7 +104,7 @@ function clustersOf(subjects: readonly Subject[]): Bag[] {
     return [...clusters].map(([id, { controllers }]) => ({ controllers, id }));
 }
 
-async function clusterFor(cluster: Bag, timeout: number): Promise<Inspection["clusters"][number]> {
+async function inspectCluster(cluster: Bag, timeout: number): Promise<Inspection["clusters"][number]> {
     try {
         const inputs = clusterInputs({ cluster, timeout });
         const found = await lookAtCluster({ ...inputs, optional: false }, { name: "cluster" });

@@ -5,7 +5,7 @@ import type { NodeOutputs } from "../state/outputs";
 
 /** The key with which Pulumi marks a secret in a stack export. */
 const SIGNATURE = "4dabf18193072939515e22adb298388d";
-const OURS = /^pulumi-nodejs:dynamic\/mke:(Controller|Worker)Node$/;
+const NODE_TYPE = /^pulumi-nodejs:dynamic\/mke:(Controller|Worker)Node$/;
 
 const STAGE = "reading the stack";
 
@@ -18,40 +18,40 @@ export interface StackNode {
 /** Parses the output of `pulumi stack export --show-secrets`, and returns its nodes except those pending deletion. */
 export function nodesInStack(text: string): StackNode[] {
     const { resources } = bagOf(bagOf(parse(text))["deployment"]);
-    if (!Array.isArray(resources)) throw wrong("the input is not a stack export");
-    const nodes = resources.map(bagOf).filter(({ type, delete: isLeaving }) => isOurs(type) && isLeaving !== true);
-    if (nodes.length === 0) throw wrong("the stack has no pulumi-mke nodes");
+    if (!Array.isArray(resources)) throw invalidExport("the input is not a stack export");
+    const nodes = resources.map(bagOf).filter(({ type, delete: isLeaving }) => isNodeType(type) && isLeaving !== true);
+    if (nodes.length === 0) throw invalidExport("the stack has no pulumi-mke nodes");
     return nodes.map(({ urn, outputs }) => {
-        const outs = bagOf(plain(outputs));
+        const outs = bagOf(unwrapSecrets(outputs));
         assertReadable(outs);
         return { name: textOf(urn).split("::").at(-1) ?? "", outs: migratedOutputs(outs) as unknown as NodeOutputs };
     });
 }
 
-function isOurs(type: unknown): boolean {
-    return typeof type === "string" && OURS.test(type);
+function isNodeType(type: unknown): boolean {
+    return typeof type === "string" && NODE_TYPE.test(type);
 }
 
 function parse(text: string): unknown {
     try {
         return JSON.parse(text);
     } catch {
-        throw wrong("the input is not valid JSON");
+        throw invalidExport("the input is not valid JSON");
     }
 }
 
 /** Recursively replaces Pulumi's secret wrappers with their plaintext values. */
-function plain(value: unknown): unknown {
-    if (Array.isArray(value)) return value.map(plain);
+function unwrapSecrets(value: unknown): unknown {
+    if (Array.isArray(value)) return value.map(unwrapSecrets);
     if (!isBag(value)) return value;
     if (!(SIGNATURE in value))
-        return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, plain(one)]));
+        return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, unwrapSecrets(one)]));
     const { plaintext } = value as Bag & { readonly plaintext?: unknown };
-    if (typeof plaintext !== "string") throw wrong("the secrets in the export are encrypted");
-    return plain(parse(plaintext));
+    if (typeof plaintext !== "string") throw invalidExport("the secrets in the export are encrypted");
+    return unwrapSecrets(parse(plaintext));
 }
 
-function wrong(what: string): InputError {
+function invalidExport(what: string): InputError {
     return new InputError({
         stage: STAGE,
         what,

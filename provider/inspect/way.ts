@@ -26,7 +26,7 @@ export interface Asker {
 const { openHost, closeAll } = newHosts();
 /** For use within an action of `throughCluster`, which closes the connections. */
 export { openHost };
-let looks = 0;
+let runningActions = 0;
 
 /**
  * Connects to the cluster through its first usable controller, and runs the action. The SSH connections are shared, and
@@ -43,7 +43,7 @@ export async function throughCluster<T>(
         pins: defined({ clusterId: id, caFingerprint }),
     };
     const limit = Deadline.afterSeconds(timeout, "timeout");
-    looks += 1;
+    runningActions += 1;
     try {
         return await tellingProgress(log, "inspecting the cluster", limit, async (deadline) => {
             const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
@@ -52,7 +52,7 @@ export async function throughCluster<T>(
             return action(cluster, deadline).finally(() => cluster.close());
         });
     } finally {
-        looks -= 1;
-        if (looks === 0) closeAll();
+        runningActions -= 1;
+        if (runningActions === 0) closeAll();
     }
 }

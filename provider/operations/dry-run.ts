@@ -82,11 +82,11 @@ export interface DryRunOptions<T> {
 
 /** Uses the same short connection timeout as a refresh. `state` is undefined if the node has no resource yet. */
 export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefined): Promise<DryRun> {
-    return withDryRun(run, inputs, state, { use: checked });
+    return withDryRun(run, inputs, state, { use: withCheckResults });
 }
 
 /** Runs the preflight checks, and replaces each plan that fails one with the reason for refusing it. */
-async function checked({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
+async function withCheckResults({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
     const check = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
         const { failed, unchecked, warnings } = await checksOf(plan);

@@ -1,4 +1,7 @@
-/** The changes of one update, in their order. Whatever starts k0s also proves the node, so that a failure names its cause. */
+/**
+ * Applies the changes of one update in order. Each step that starts k0s also checks the node's health ("proves" it), so
+ * that a failure is attributed to the change that caused it.
+ */
 import { RefusedError } from "../basics/errors";
 import { needsNoRepair } from "../decide/plans/repair-plan";
 import { type Change, disrupts, hasChange } from "../decide/plans/sequence";
@@ -35,10 +38,10 @@ import {
 } from "./switch-version";
 import { returnToService } from "./return-to-service";
 
-/** Applies the plan's changes. With `proof`, a proof follows the last one. */
+/** If `proof` is given, the node's health is also checked after the last change. */
 export const changeNode = pipeline((operation: HostOperation, context: UpdateContext, proof: Proof | undefined) => {
     const { changes, sequence } = context;
-    // Running pods keep their images, so the removal of a bundle needs no proof.
+    // Running pods keep their images, so removing an image bundle needs no health check.
     const dropsFiles = obsoleteFiles(operation, changes.previous.files).some(
         (path) => !isBundle(path, operation.inputs) && !isContainerdDropIn(path),
     );
@@ -59,7 +62,8 @@ type StepsOfChange = (operation: HostOperation, context: UpdateContext) => Steps
 const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
     files: ({ hostFacts }, { changes, resumes }) => [
         putFiles,
-        // A file of the failed attempt may be the damage. The old settings may still refer to the others.
+        // Remove files left by the failed attempt, which may have caused the failure. If the settings change too, keep
+        // the files of the last successful run for now, because the old settings may refer to them.
         resumes && step(dropFilesExcept, changes, () => changes.settings !== undefined),
         changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
     ],
@@ -97,7 +101,10 @@ function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Step
     return settings && reinstall.from(foreseeReinstall, settings);
 }
 
-/** With one or two controllers, no further step can check its lock until this one is back. */
+/**
+ * With one or two controllers, the API is down until this controller is back, and later steps need the API to verify
+ * the lock.
+ */
 const waitForApiAfterBoot = pipeline(
     ({ kind, clusterFacts }: HostOperation) =>
         kind === "controller" && clusterFacts.members.length <= 2 && waitForRestarted,
@@ -148,7 +155,10 @@ const proveLastChange = pipeline(
     },
 );
 
-/** A setting may refer to a file that the commands were meant to create. Without it, the node keeps its old settings and its record. */
+/**
+ * If the new settings are refused, for example because the maintenance commands did not create a file that they refer
+ * to, uncordons the node with its old settings. The maintenance stays recorded as unfinished.
+ */
 async function returnToServiceIfRefused(operation: HostOperation, run: () => Promise<void>): Promise<void> {
     try {
         await run();

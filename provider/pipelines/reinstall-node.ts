@@ -146,8 +146,8 @@ async function rollBack(
     cause: unknown,
     steps: RollbackSteps,
 ): Promise<unknown> {
-    const isItsFault = cause instanceof TimeoutError || cause instanceof CommandError;
-    if (plan.back.length === 0 || !isItsFault) return cause;
+    const mayBeCausedBySettings = cause instanceof TimeoutError || cause instanceof CommandError;
+    if (plan.back.length === 0 || !mayBeCausedBySettings) return cause;
     try {
         return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {

@@ -13,7 +13,7 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return [];
     const own = ownMember(operation);
     return step(requireStableCluster, {
-        nodeNames: bystanders(operation),
+        nodeNames: ignoredNodes(operation),
         memberIds: own === undefined ? [] : [own.id],
     });
 });
@@ -22,7 +22,7 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
  * The Nodes that the health check ignores: this node and all workers. A broken worker must not block a controller's
  * restart.
  */
-function bystanders({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
+function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
     const workers = nodes.filter(({ addresses }) => !shareAddress(addresses, peers));
     return [nodeName, ...workers.map(({ name }) => name)];

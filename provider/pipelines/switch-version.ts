@@ -24,11 +24,14 @@ interface FileChanges {
 interface Switch {
     readonly changes: FileChanges;
     readonly replaceBinary: Steps<HostOperation>;
-    /** The service does not run, and is to be enabled as well. */
+    /** True if the k0s service is stopped, so it must be enabled and started instead of restarted. */
     readonly stopped: boolean;
 }
 
-/** An etcd leader that stops would stall the API until the next election. */
+/**
+ * Transfers etcd leadership away from this node, because stopping the leader would stall the API until the next
+ * election.
+ */
 export const giveUpLeadership = pipeline((operation: HostOperation) => {
     const own = ownMember(operation);
     const mayLead = own?.health === "healthy" && operation.clusterFacts.members.length > 1;
@@ -42,24 +45,33 @@ export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable,
 export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => [
     prepareToStop,
     operation.kind === "controller" && stretchLock,
-    // As late as possible: the running k0s reloads containerd drop-ins, and may not understand the other version's.
+    // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those for
+    // the other version.
     changes.files && [putFiles, step(removeOldDropIns, changes)],
     replaceBinary,
     step(restartReinstalled, { stopped }, () => undefined),
 ]);
 
-/** Other obsolete files stay until the settings that refer to them have changed. */
+/**
+ * Removes obsolete containerd drop-ins. Other obsolete files stay until the settings that refer to them have changed.
+ */
 export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
     step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
 );
 
-/** Follows the swap of the binary, because k0s imports every bundle before it starts the kubelet. The images stay in containerd. */
+/**
+ * Removes obsolete image bundles between the swap of the binary and the restart, because k0s imports every bundle
+ * before it starts the kubelet. The images stay in containerd.
+ */
 export const removeOldBundles = pipeline(
     ({ inputs }: HostOperation, changes: FileChanges) =>
         changes.files && step(dropFilesExcept, changes, (path) => !isBundle(path, inputs)),
 );
 
-/** Removes the files that the program no longer lists, except those of the last successful run that `stays` selects. */
+/**
+ * Removes the files that the program no longer lists. A file from the last successful run is kept if `stays` returns
+ * true for it.
+ */
 export const dropFilesExcept = pipeline(
     (operation: HostOperation, { previous }: FileChanges, stays: (path: string) => boolean) => {
         const { inputs } = operation;
@@ -78,7 +90,10 @@ export const verifySwitched = pipeline(({ kind }: HostOperation, change: Version
     waitForNode,
 ]);
 
-/** The failed upgrade has drained the node and still holds the others back, so this needs no drain and no pool slot. */
+/**
+ * Restores the previous binary. The failed upgrade has already drained the node and still blocks other nodes, so this
+ * neither drains nor waits for `maxUnavailable`.
+ */
 export const rollBackUpgrade = pipeline(
     (_: HostOperation, rollback: Rollback, changes: FileChanges, stopped: boolean) => [
         requireRestartable,

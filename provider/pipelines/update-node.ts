@@ -56,11 +56,13 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
     const repairs = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
     const isUnavailable = holds.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
-    const needsProof = isUnavailable || resumes || repairs;
+    const needsHealthCheck = isUnavailable || resumes || repairs;
     const stops = disrupts(sequence, "restart");
     // From here on, no error may claim that nothing was changed.
-    const begun = { ...operation, begunBefore: operation.begunBefore || needsProof || changes.files };
-    const proof = needsProof ? { onNewNode: [step(recordTurn, holds, false), context.drain && cordonNode] } : undefined;
+    const begun = { ...operation, begunBefore: operation.begunBefore || needsHealthCheck || changes.files };
+    const proof = needsHealthCheck
+        ? { onNewNode: [step(recordTurn, holds, false), context.drain && cordonNode] }
+        : undefined;
     const change = [
         stoppingK0s<HostOperation>(stops ? begun : undefined, step(changeNode, context, proof)),
         step(resumeService, context),
@@ -68,17 +70,17 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     const turn = [
         step(prepareTurn, context),
         around<HostOperation>(
-            (_, run) => withNextStep(operation, holds, run),
+            (_, run) => withResumeAdvice(operation, holds, run),
             on(begun, [step(openTurn, context, holds), change, !context.staysOpen && step(closeTurn, context, holds)]),
         ),
     ];
     return [
         stops && step(checkExternalAddress, "stop"),
-        !needsProof && on(begun, [change, repair.uncordon && awaitReverted]),
-        needsProof && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
+        !needsHealthCheck && on(begun, [change, repair.uncordon && awaitReverted]),
+        needsHealthCheck && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
         maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
         () => rememberRemovedId(operation, changes.previous),
-        step(markExisting, needsProof || repair.action === "wait-ready"),
+        step(markExisting, needsHealthCheck || repair.action === "wait-ready"),
     ];
 }
 
@@ -173,7 +175,11 @@ function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): bool
 const HOW_TO_UNDO =
     "Commands under a new `maintenance.id` run on this node first. Removing `maintenance` returns it to service as it is, once it is healthy.";
 
-async function withNextStep(operation: HostOperation, work: readonly Work[], run: () => Promise<void>): Promise<void> {
+async function withResumeAdvice(
+    operation: HostOperation,
+    work: readonly Work[],
+    run: () => Promise<void>,
+): Promise<void> {
     try {
         await run();
     } catch (cause) {

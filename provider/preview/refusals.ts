@@ -56,7 +56,7 @@ function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedEr
     return notReplaced(
         old,
         `changing ${replaces.join(", ")} removes the controller before its successor joins: ${tooFew(voters - 1, minControllers)}`,
-        `${wayOut(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
+        `${minimumAdvice(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
     );
 }
 
@@ -89,10 +89,10 @@ export function refuseLeavingTogether(
 /** For a delete-first replacement that passes only if the controller is unhealthy. */
 export function limitNote({ voters, minControllers, isComponent }: DeleteFirst): string | undefined {
     if (voters === undefined || voters - 1 >= minControllers) return undefined;
-    return `refused if the controller is healthy: ${tooFew(voters - 1, minControllers)}. ${wayOut(voters, isComponent)}`;
+    return `refused if the controller is healthy: ${tooFew(voters - 1, minControllers)}. ${minimumAdvice(voters, isComponent)}`;
 }
 
-function wayOut(voters: number, isComponent: boolean): string {
+function minimumAdvice(voters: number, isComponent: boolean): string {
     return isComponent
         ? `Set \`strategy: "in-place"\`, which replaces one controller at a time, and keep \`cluster.minControllers\` at ${voters - 1} or unset.`
         : `Lower \`cluster.minControllers\` to ${voters - 1}.`;

@@ -24,14 +24,14 @@ const UNCONFIRMED: OutcomeOf = () => "erased";
  * `knownOwner` identifies a node that is certainly in the state. If the Pulumi CLI returns no state, or a state without
  * that node, every departure is assumed to be erased.
  */
-export async function readOutcomes(kind: NodeKind, witness: string): Promise<OutcomeOf> {
+export async function readOutcomes(kind: NodeKind, knownOwner: string): Promise<OutcomeOf> {
     if (engineAddress(process.argv) === undefined) return UNCONFIRMED;
     // Loaded on demand, because most previews have no departures.
     const { storedResources } =
         require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
-    const all = (await storedResources(partsOf(witness).stack)) ?? [];
+    const all = (await storedResources(partsOf(knownOwner).stack)) ?? [];
     const byUrn = new Map(all.map((one) => [one.urn, one]));
-    if (!byUrn.has(urnOf(witness, kind))) return UNCONFIRMED;
+    if (!byUrn.has(urnOf(knownOwner, kind))) return UNCONFIRMED;
     // Also match by host, because `pulumi state rename` changes the URN but not the stored `owner` from which the URN
     // is derived here.
     const nodes = all.filter(({ urn }) => NODE_TYPE.test(urn));

@@ -48,8 +48,8 @@ export function restoreHosts(
     const ofCluster = nodes.filter(({ state }) => (state?.clusterId ?? clusterId) === clusterId);
     // If no node belongs to the backup's cluster, keep them all, so that planning reports the mismatch of cluster IDs.
     const known = ofCluster.length > 0 ? ofCluster : nodes;
-    const model = known.find(({ inputs }) => inputs.role !== "worker");
-    if (model === undefined) {
+    const template = known.find(({ inputs }) => inputs.role !== "worker");
+    if (template === undefined) {
         const advice = "List the host of --on as a controller. No host was contacted.";
         throw new InputError({ stage: "reading the hosts", what: "the file or stack has no controller", advice });
     }
@@ -61,23 +61,24 @@ export function restoreHosts(
         directories: state?.directories ?? (inputs.role === "worker" ? undefined : archived),
         addresses: [...new Set([inputs.host, ...nodeIps(inputs), state?.peerAddress ?? inputs.host])],
     }));
-    const like = (host: string, connection: NodeInputs["connection"]): ListedHost => ({
-        inputs: { ...withoutIdentity(model.inputs), host, connection },
+    const fromTemplate = (host: string, connection: NodeInputs["connection"]): ListedHost => ({
+        inputs: { ...withoutIdentity(template.inputs), host, connection },
         directories: archived,
         addresses: [host],
     });
     for (const { host, connection } of known.flatMap(({ inputs }) => inputs.cluster.controllers))
-        if (!listed.some(({ addresses }) => shareAddress(addresses, [host]))) listed.push(like(host, connection));
+        if (!listed.some(({ addresses }) => shareAddress(addresses, [host])))
+            listed.push(fromTemplate(host, connection));
 
-    const { hostKey: _, ...login } = model.inputs.connection;
-    const target = listed.find(({ inputs }) => shareAddress([inputs.host], [on])) ?? like(on, login);
+    const { hostKey: _, ...login } = template.inputs.connection;
+    const target = listed.find(({ inputs }) => shareAddress([inputs.host], [on])) ?? fromTemplate(on, login);
     if (target.inputs.role === "worker")
         throw new InputError({
             stage: "reading the hosts",
             what: `--on names the worker ${on}`,
             advice: "Name a controller or a new machine.",
         });
-    const pins = defined({ id: model.state?.clusterId, caFingerprint: model.state?.caFingerprint });
+    const pins = defined({ id: template.state?.clusterId, caFingerprint: template.state?.caFingerprint });
     const { cluster, k0s } = target.inputs;
     const inputs = {
         ...target.inputs,

@@ -13,7 +13,7 @@ interface Declared {
 }
 
 /**
- * For each `ControlPlane` component, the node resources that depend on it. Pulumi starts their operations only after
+ * For each control plane component, the node resources that depend on it. Pulumi starts their operations only after
  * the controllers have finished, so a controller uses this list to check their hosts and copy files to them early. The
  * list arrives in the hidden input `intent`.
  */

@@ -31,7 +31,7 @@ export class KnownControllers {
      */
     remember(bag: Bag, isTentative = false): void {
         const cluster = bagOf(bag["cluster"]);
-        const controllers = controllersIn(cluster, itself(bag));
+        const controllers = controllersIn(cluster, impliedControllers(bag));
         const id = bag["clusterId"] ?? cluster["id"];
         const clusterId = typeof id === "string" && !holdsUnknown(id) ? id : undefined;
         if (controllers.length === 0) return;
@@ -84,7 +84,7 @@ export class KnownControllers {
  * The address that a controller's own state adds: its host if it is serving, or the controller that it is still joining
  * through.
  */
-function itself({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
+function impliedControllers({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
     const { hostKey: _, ...login } = bagOf(connection);
     if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: login }];
     const serves = role !== "worker" && (status === "ready" || status === "degraded");

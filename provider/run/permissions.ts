@@ -14,7 +14,7 @@ import type { NodeOutputs } from "../state/outputs";
  * and the removal would use SSH keys that may have been rotated.
  */
 export class Permissions {
-    private readonly said = new Map<string, Bag>();
+    private readonly currentInputs = new Map<string, Bag>();
     /** The current credentials of controllers, by host. */
     private readonly logins = new Map<string, Connection>();
     private readonly granted = new Set<string>();
@@ -22,7 +22,7 @@ export class Permissions {
     /** Records a resource's current inputs under its `owner`, the input that identifies the resource. */
     remember(kind: NodeKind, inputs: Bag): void {
         const { owner } = inputs;
-        if (typeof owner === "string") this.said.set(nodeKey(kind, owner), inputs);
+        if (typeof owner === "string") this.currentInputs.set(nodeKey(kind, owner), inputs);
         if (kind === "controller") loginsIn(inputs).forEach((login, host) => this.logins.set(host, login));
     }
 
@@ -30,7 +30,7 @@ export class Permissions {
      * Returns a node's stored inputs, overridden by the current removal settings and credentials of the same resource.
      */
     addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
-        const now = this.said.get(nodeKey(kind, inputs.owner));
+        const now = this.currentInputs.get(nodeKey(kind, inputs.owner));
         const controllers = inputs.cluster.controllers.map((controller) =>
             withLogin(controller, this.logins.get(controller.host)),
         );

@@ -3,7 +3,7 @@ import { Queues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
 import { untilEnded } from "./in-flight";
 
-/** One node's update. */
+/** A node that takes part in a rolling update. Its "turn" lasts from its first check until it is back in service. */
 export interface Participant {
     readonly nodeName: string;
     readonly kind: NodeKind;
@@ -12,10 +12,13 @@ export interface Participant {
     readonly hasFailed: boolean;
 }
 
-/** The nodes that a node queues with for its turn. */
+/** The queue in which a node waits for its turn. Nodes with the same `group` share a queue. */
 export interface TurnQueue {
     readonly group: string;
-    /** How many take their turns at a time. `canary`: one, and all others together once it has passed its proof. */
+    /**
+     * How many turns run at once. `canary`: one at a time until a node passes its health checks, then all the others
+     * together.
+     */
     readonly limit: number | "canary";
     /** The turn began in an earlier run. */
     readonly resumes: boolean;
@@ -26,13 +29,16 @@ type Phase = "queued" | "preparing" | "changing" | "resuming" | "blocked";
 const IN_TURN: readonly Phase[] = ["changing", "resuming"];
 const ACTIVE: readonly Phase[] = ["queued", "preparing", ...IN_TURN];
 
-/** Orders the turns of one cluster within this process. The engine starts them in any order, and may never start some. */
+/**
+ * Orders the node updates of one cluster within this process. Pulumi starts updates in any order, and may never start
+ * some.
+ */
 export class Rollout {
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
     completed = 0;
     private readonly phases = new Map<Participant, Phase>();
     private readonly queues = new Queues();
-    /** The groups in which a node has passed its proof. */
+    /** The groups in which a node has passed its health checks after the change. */
     private readonly proven = new Set<string>();
     private retirement: Promise<void> | undefined;
 
@@ -44,7 +50,10 @@ export class Rollout {
         }
     }
 
-    /** Waits for a restarting controller, which may be the node's helper. */
+    /**
+     * Runs a node's preparation. First waits for any controller that is being updated, because the node may access the
+     * cluster through it.
+     */
     async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
         await untilEnded(() => this.names(IN_TURN, isController), node.log);
         return this.inPhase(node, "preparing", action);
@@ -63,7 +72,8 @@ export class Rollout {
             await untilEnded(ahead, node.log);
             return this.inPhase(node, resumes ? "resuming" : "changing", action);
         };
-        // A repair may need a turn while its node is being prepared.
+        // Leave the "preparing" phase: a repair can request a turn during preparation, and would otherwise wait for
+        // itself.
         this.phases.set(node, "queued");
         await untilEnded(() => this.names(ACTIVE, goesFirst), node.log);
         if (resumes) return this.queues.run(`resumed ${node.kind}`, 1, waiting, run);
@@ -78,12 +88,15 @@ export class Rollout {
         this.proven.add(group);
     }
 
-    /** All workers wait for one removal of the replaced controllers. */
+    /** Runs the removal of the replaced controllers once. Every worker that calls this waits for the same removal. */
     retireOnce(removal: () => Promise<void>): Promise<void> {
         return (this.retirement ??= removal());
     }
 
-    /** A resumed turn is not among them, so it holds the other nodes back until it has completed. */
+    /**
+     * The nodes that this run is changing. Excludes turns resumed from an earlier run, which must block other nodes
+     * until they complete.
+     */
     inProgress(): string[] {
         return this.names(["changing"]);
     }
@@ -93,7 +106,10 @@ export class Rollout {
         for (const [node, phase] of this.phases) if (phase === "blocked") this.phases.set(node, "queued");
     }
 
-    /** Waits only for updates that have already started. True if one has completed since `completed` had the value `since`. */
+    /**
+     * Waits until another update completes, or none is active. `since` is an earlier value of `completed`; returns true
+     * if it has grown.
+     */
     async awaitProgress(node: Participant, since: number): Promise<boolean> {
         const active = (): string[] => (this.completed > since ? [] : this.names(ACTIVE));
         await this.inPhase(node, "blocked", () => untilEnded(active, node.log));

@@ -47,7 +47,7 @@ async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<
     const listed = [inputs.host, ...inputs.cluster.controllers.map((one) => one.host)];
     const decide = async (): Promise<BootstrapDecision> => {
         const plan = planBootstrap(await survey(target, inputs), inputs, run.controllers.clusterOf(listed));
-        return plan.kind === "bootstrap" ? (refuseRival(plan, ticket) ?? plan) : plan;
+        return plan.kind === "bootstrap" ? (refuseConcurrentBootstrap(plan, ticket) ?? plan) : plan;
     };
     const plan = await decide();
     if (isRefusal(plan)) throw refusedBy({ ...plan, begun: true }, inputs.host);
@@ -76,7 +76,7 @@ async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<
  * Refuses if another host holds a ticket, or this host's ticket was overwritten. `issueTicket` removed all older
  * tickets from the hosts, so another run is bootstrapping them: a stack of the same name in another Pulumi backend.
  */
-function refuseRival({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Refusal | undefined {
+function refuseConcurrentBootstrap({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Refusal | undefined {
     const taken = [...staleTickets, ...(ticketOn(host)?.token === id ? [] : [host])];
     if (taken.length === 0) return undefined;
     return refuseBootstrap(taken.map(({ address }) => `${address}: another run has begun a bootstrap on it`));

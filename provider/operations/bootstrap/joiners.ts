@@ -55,11 +55,11 @@ export async function refuseJoiners(
     if (joiners.length === 0) return undefined;
     const began = Date.now();
     const { clock } = await target.probe(probePaths(inputs), commandDeadline());
-    const [least, most] = [clock * 1000 - Date.now(), clock * 1000 - began];
+    const [minClockOffset, maxClockOffset] = [clock * 1000 - Date.now(), clock * 1000 - began];
     const queue = new Queue(PARALLEL_HOSTS);
     const unfit = await Promise.all(
         joiners.map(async (joiner): Promise<JoinRefusals> => {
-            const look = { asked: joiner.probed[0] + least, answered: joiner.probed[1] + most };
+            const look = { asked: joiner.probed[0] + minClockOffset, answered: joiner.probed[1] + maxClockOffset };
             const cluster = { version, config: inputs.k0sConfig, look };
             const { failed } = await queue.run(() => dryRunWithoutCluster(joiner, cluster));
             return failed.map(({ refusal }) => [joiner.host.address, refusal]);

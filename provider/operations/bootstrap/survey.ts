@@ -25,8 +25,8 @@ export async function survey(target: HostView, inputs: NodeInputs): Promise<Surv
     // found.
     const early = [own, ...probes].map(async (one) => (servesCluster(await one) ? [await one] : all));
     const [first, others] = await Promise.all([own, Promise.race(early)]);
-    const isOpen = responds(first) && !others.some(servesCluster);
-    return { first, others, servedAt: isOpen ? await servedAddress(target, inputs) : undefined };
+    const isUndecided = responds(first) && !others.some(servesCluster);
+    return { first, others, servedAt: isUndecided ? await servedAddress(target, inputs) : undefined };
 }
 
 export async function probe(host: HostView, inputs: NodeInputs, seconds?: number): Promise<SurveyedHost> {

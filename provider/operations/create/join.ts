@@ -73,7 +73,7 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddOnHost, Joined
             await options.prefetch?.beforeJoin(round);
         },
         beforeRemovingDead: (round) => checkSuccessor(options, round),
-        apply: (round) => (isJoin(round.plan) ? succeed : add)(options, round),
+        apply: (round) => (isJoin(round.plan) ? joinNewNode : add)(options, round),
     };
 }
 
@@ -119,7 +119,7 @@ async function checkSuccessor({ prefetch }: JoinOptions, round: Round<AddOnHost>
  * Joins a new node. If it replaces a dead node, the join is a repair, which other unhealthy nodes do not block
  * (safety.md 25).
  */
-async function succeed(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
+async function joinNewNode(options: JoinOptions, round: Round<AddOnHost>): Promise<Joined> {
     const { session, facts, plan } = round;
     const failedJoin = session.run.failures.stoppedBy(facts.cluster.helper.clusterId, "joins");
     if (failedJoin !== undefined && facts.inputs.role !== "worker") {
@@ -169,8 +169,8 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
     const { node, run, log } = session;
     const isRepair = options.isRepair === true;
     let operation = hostOperationOf(round, { isRepair });
-    const turn = { isYielded: false };
-    const yieldsLock = (): boolean => (turn.isYielded = options.yieldsLock?.(operation) === true);
+    const lockState = { isYielded: false };
+    const yieldsLock = (): boolean => (lockState.isYielded = options.yieldsLock?.(operation) === true);
     const runPipeline = (subject: HostOperation, steps: AddPlan, given?: KnownSettings): Promise<void> =>
         addNode(
             { ...subject, yieldsLock, mayRename: facts.isNew === true && !subject.progress.hostChanged },
@@ -193,12 +193,12 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
             await runPipeline({ ...operation, prefetched: options.prefetch?.pathFor(operation) }, plan, options.given);
         } else {
             await undoJoin(operation, plan.undo);
-            const afresh = await planAgain(options, round);
-            if (afresh.plan.undo !== undefined) throw notRolledBack(node);
-            operation = hostOperationOf(afresh, { isRepair });
-            await runPipeline(operation, afresh.plan);
+            const replanned = await planAgain(options, round);
+            if (replanned.plan.undo !== undefined) throw notRolledBack(node);
+            operation = hostOperationOf(replanned, { isRepair });
+            await runPipeline(operation, replanned.plan);
         }
-        if (turn.isYielded) return { id: idOf(operation), found: foundHalfMade(operation) };
+        if (lockState.isYielded) return { id: idOf(operation), found: foundHalfMade(operation) };
         const found = await finishOperation(operation, run);
         if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
         const unapplied =

@@ -16,13 +16,13 @@ import { type Joined, type JoinOptions, joinTask } from "./join";
 export async function joinOverlapping(node: Node, options: JoinOptions): Promise<Joined> {
     const { run, inputs } = node;
     // Both are set once the node is a voter with a ready API server.
-    const turn: { voter?: HostOperation; isYielded?: boolean } = {};
+    const lockState: { voter?: HostOperation; isYielded?: boolean } = {};
     const yieldsLock = (operation: HostOperation): boolean => {
-        turn.voter = operation;
-        return (turn.isYielded = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
+        lockState.voter = operation;
+        return (lockState.isYielded = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
     };
     const failed = (operation: HostOperation, error: unknown): unknown => {
-        if (turn.voter !== undefined)
+        if (lockState.voter !== undefined)
             run.failures.add(inputs, operation.clusterFacts.helper.clusterId, {
                 stops: "joins",
                 name: operation.nodeName,
@@ -30,7 +30,7 @@ export async function joinOverlapping(node: Node, options: JoinOptions): Promise
         return error instanceof InitFailure ? error : options.failed(operation, error);
     };
     const first = await reconcile(node, joinTask(run, { ...options, failed, yieldsLock }));
-    const { voter, isYielded } = turn;
+    const { voter, isYielded } = lockState;
     if (voter === undefined || isYielded !== true) return first;
 
     const resumed: Node = { ...newNode(run, inputs, first.found), isStarting: true, isUnderway: true };

@@ -18,7 +18,11 @@ import { DEFAULT_PROFILE } from "../../model/worker-config";
 import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
 import type { Session } from "./session";
 
-/** Adds where the workers' API addresses lead, as the helper controller sees it (safety.md 20). A failed lookup leaves that unknown. */
+/**
+ * Adds the IP addresses behind the API server URLs that workers use, to detect workers that depend on one controller
+ * (safety.md 20). Names are resolved on the helper, the controller through which the cluster is accessed. A failed
+ * lookup only warns.
+ */
 export async function withResolvedServers(
     { cluster: { helper, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
     facts: ClusterFacts,
@@ -36,7 +40,10 @@ export async function withResolvedServers(
     return { ...facts, virtualAddresses: virtualAddressesOf(config), ...defined({ resolved, frozenServers }) };
 }
 
-/** All profiles of one minor version list the same API servers. */
+/**
+ * For each Node on an older minor version, the API servers in k0s's worker configuration for that version. Reading the
+ * default profile is enough, because all profiles of one minor version list the same servers.
+ */
 async function readFrozenServers(kube: Kube, { nodes, helper }: ClusterFacts): Promise<ClusterFacts["frozenServers"]> {
     const byVersion = new Map<string, readonly string[]>();
     const byNode: Record<string, readonly string[]> = {};
@@ -50,7 +57,7 @@ async function readFrozenServers(kube: Kube, { nodes, helper }: ClusterFacts): P
     return byVersion.size === 0 ? undefined : byNode;
 }
 
-/** Resolves the host names among the URLs on that host. */
+/** Resolves the host names in `urls` by running the lookups on `host`. */
 export async function resolveServers(
     host: HostView,
     urls: readonly (string | undefined)[],
@@ -65,7 +72,10 @@ export async function resolveServers(
     return Object.fromEntries(await Promise.all(entries));
 }
 
-/** Round-robin DNS may still list removed controllers. If no address responds, the probe proves nothing and all are kept. */
+/**
+ * Keeps the addresses that accept connections, because round-robin DNS may still list removed controllers. If none
+ * does, the test is inconclusive and all are kept.
+ */
 async function serving(
     host: HostView,
     addresses: readonly string[],
@@ -79,7 +89,10 @@ async function serving(
     return results.includes("open") ? addresses.filter((_, index) => results[index] === "open") : addresses;
 }
 
-/** For a refresh and `inspect`. Controllers always check the external address, and a worker does once its Node is NotReady. */
+/**
+ * Warnings about the cluster's external API address, for a refresh and `inspect`. A worker tests the address only if
+ * its Node is NotReady.
+ */
 export async function externalWarnings({ cluster, target, inputs }: Session, facts: Facts): Promise<string[]> {
     if (facts.host === undefined) return [];
     if (inputs.role !== "worker") return externalAddressWarnings(cluster, [cluster.helper, target]);

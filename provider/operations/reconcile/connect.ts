@@ -12,7 +12,11 @@ import type { Abandon } from "./task";
 /** Milliseconds between attempts to connect to a controller that is joining. */
 const JOIN_PAUSE = 5_000;
 
-/** Opens a session. If no controller can help, the round may end with a retry, or with `abandon`. */
+/**
+ * Connects to the node's cluster through a usable controller (the "helper"). If there is none, it throws, or returns an
+ * `End` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it may call
+ * `abandon` and return that result.
+ */
 export async function connect<T>(
     node: Node,
     purpose: Purpose,
@@ -24,11 +28,13 @@ export async function connect<T>(
         return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof InputError) throw error;
-        // While a cluster grows from one controller, the only other one is not a voter yet.
+        // Retry if another listed controller is joining in this run: when a cluster grows from one controller, no other
+        // voter exists yet.
         const others = inputs.cluster.controllers.map(({ host }) => host).filter((host) => host !== inputs.host);
         if (purpose === "change" && run.inFlight.hasClaimed(others))
             return { again: "helper-joins", error, first: () => sleep(JOIN_PAUSE, undefined) };
-        // If the last two controllers are both removed, the second may start while the first is leaving.
+        // If the last two controllers are both removed, the second removal may start while the first controller is
+        // leaving. Wait for it to finish.
         const clusterId = state.clusterId ?? inputs.cluster.id;
         const candidates = candidatesFor(node, clusterId);
         const leaving = (): string[] => run.inFlight.halfRemoved(candidates.map(({ host }) => host));

@@ -1,4 +1,7 @@
-/** Connects to the nodes that the engine starts only after this controller (safety.md 28). */
+/**
+ * Connects to a controller's "dependents": the nodes whose operations Pulumi starts only after that controller has
+ * finished. The controller uses this to check and prepare their hosts early (safety.md 28).
+ */
 import { MkeError, reasonOf } from "../../basics/errors";
 import { needsPinnedHostKey, type Skipped } from "../../decide/plans/dependents";
 import { check } from "../../inputs/check";
@@ -8,7 +11,7 @@ import type { DeclaredDependent } from "../../model/intent";
 import type { Machine } from "../../stages/operation";
 import { briefSeconds, machineOn, openTarget, probeTarget } from "./target";
 
-/** The dependent's checked inputs, with the controller's `cluster`. */
+/** Validates a dependent's inputs. Its own `cluster` input is not resolved yet, so the controller's is used instead. */
 export function inputsOfDependent(
     { kind, owner, inputs }: DeclaredDependent,
     { cluster }: NodeInputs,
@@ -27,7 +30,7 @@ export function checkedDependents(dependents: readonly DeclaredDependent[], cont
         .flatMap((one) => ("skipped" in one ? [] : [one]));
 }
 
-/** Does not wait for a host that is down. */
+/** Connects to the host and probes it, with a short timeout. Returns the reason instead of throwing if that fails. */
 export async function openDependent(inputs: NodeInputs, seconds = briefSeconds(inputs)): Promise<Machine | Skipped> {
     if (needsPinnedHostKey(inputs))
         return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };

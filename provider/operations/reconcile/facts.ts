@@ -1,4 +1,7 @@
-/** Gathers everything that a plan is derived from. */
+/**
+ * Gathers the facts that planning needs: the state of the node's host, of the cluster, and of this run's other
+ * operations.
+ */
 import { apiAccessOf, externalHostOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
@@ -31,13 +34,19 @@ import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { briefSeconds, isUnreachable, PROBE_STAGE } from "./target";
 
-/** The lock, or before it is taken, what an interrupted operation left in it. */
+/**
+ * `held` is the lock, once it is taken. Before that, `record` is the progress that an interrupted operation saved in
+ * the lock's Lease.
+ */
 export interface LockFacts {
     readonly held?: HeldLock;
     readonly record?: OperationRecord | undefined;
 }
 
-/** Fresh facts, for a change. A member counts as healthy only if its API server shows the held lock (safety.md 9). */
+/**
+ * Gathers uncached facts for a change. Under the lock, a controller counts as healthy only if its API server returns
+ * the lock's current Lease, which proves that it serves this cluster's data (safety.md 9).
+ */
 export async function gatherFacts(session: Session, action: Action, { held, record }: LockFacts = {}): Promise<Facts> {
     const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
     const cluster = readCluster(session.cluster, defined({ lease: held?.lease }), deadline)
@@ -46,7 +55,7 @@ export async function gatherFacts(session: Session, action: Action, { held, reco
     const situation = await situationOf(session, action, cluster, () => probeUnlessDead(session, action, cluster));
     const facts = factsOf(session, situation);
     if (held !== undefined) return { ...facts, record: held.found, records: recordsIn(held.lease) };
-    // The first plan of an add goes by the host and the cluster alone.
+    // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
     return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
 }
 
@@ -55,7 +64,8 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
     const { inputs } = session;
     const cluster = readShared(session.cluster, Deadline.afterSeconds(CLUSTER_SECONDS));
     const etcd = inputs.role === "worker" ? undefined : askTargetEtcd(session);
-    // A host that accepts the login and then hangs counts as unreachable, because nothing is changed on these facts.
+    // Treat a host that hangs after the SSH login as unreachable. That is safe here, because these facts never lead to
+    // a change.
     const probe = (): Promise<Probed> =>
         probeHost(session, briefSeconds(inputs)).catch((error: unknown) => {
             if (error instanceof TimeoutError) return { failure: new ConnectionError(error.details) };
@@ -137,11 +147,15 @@ async function situationOf(
     };
 }
 
-/** The host key in the state stops binding once its node is dead. A removal also accepts another machine, and leaves it alone (safety.md 4). */
+/**
+ * Whether to accept an SSH host key that differs from the one in the state. It is accepted if the cluster reports the
+ * node as dead. A removal also accepts it if a different machine has the address, and does not touch that machine
+ * (safety.md 4).
+ */
 async function mayHaveNewKey(session: Session, action: Action | undefined, cluster: ClusterFacts): Promise<boolean> {
     const { inputs, state } = session;
     if (inputs.connection.hostKey !== undefined) return false;
-    // By member ID, because an interrupted rebuild may have given the address to another member.
+    // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
     const { member } = tracesOf(state, cluster);
     if (lifeOfKnown({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster).life === "dead")
         return true;
@@ -152,10 +166,13 @@ async function mayHaveNewKey(session: Session, action: Action | undefined, clust
     return "host" in probed && isOtherMachine(probed.host, state);
 }
 
-/** Without the host, a plan needs at least the node's name. */
+/**
+ * The facts for a host that could not be probed. Throws if the node's name is unknown, because nothing can be planned
+ * without it.
+ */
 function withoutHost({ inputs, state }: Session, failure: ConnectionError, cluster: ClusterFacts): Situation {
     const nodeName = state.nodeName ?? inputs.nodeName;
-    // Not retryable, because another helper would not make the host respond.
+    // Not retryable: a retry only switches to another controller, which would not make this host respond.
     if (nodeName === undefined)
         throw isUnreachable(failure) ? new ConnectionError({ ...failure.details, retryable: false }) : failure;
     return {

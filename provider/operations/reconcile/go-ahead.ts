@@ -1,4 +1,7 @@
-/** The last check before a node is changed. A node may have queued for minutes, while the run was cancelled or went wrong. */
+/**
+ * The last check before a node is changed. It may have been queued for minutes, during which the user may have pressed
+ * Ctrl-C or another node may have failed.
+ */
 import { inCancelScope } from "../../basics/cancel-scope";
 import { refusedBy } from "../../decide/plans/refusal";
 import { refuseAfterCancel } from "../../decide/plans/run-guards";
@@ -6,7 +9,10 @@ import { kindOf } from "../../model/inputs";
 import { nodeKey } from "../../model/owner";
 import type { Node } from "./session";
 
-/** Call whenever the node's turn has come. An operation that has changed something runs to its end (safety.md 18). */
+/**
+ * Throws if the operation should no longer start. Call it after every wait for a lock or a queue. It never stops an
+ * operation that has already changed something (safety.md 18).
+ */
 export function requireGoAhead(node: Node, hasBegun: boolean): void {
     const { run, inputs, recheck } = node;
     if (hasBegun || continuesChange(node)) return;

@@ -1,4 +1,7 @@
-/** Probes a host at the paths that its node uses, which the program does not have to specify (safety.md 15). */
+/**
+ * Discovers the data directories and the k0s binary that a host really uses, since the program need not specify them
+ * (safety.md 15).
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { HostView, ProbePaths } from "../../adapters/host";
 import type { Deadline } from "../../basics/deadline";
@@ -17,7 +20,7 @@ import { readMkeDefaults } from "../../stages/mke/node-defaults";
 import type { Operation } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
 
-/** A node, as far as its host can be probed without a cluster. */
+/** What is needed to probe a node's host without connecting to its cluster. */
 export interface Target {
     readonly inputs: NodeInputs;
     readonly state: KnownNode;
@@ -27,14 +30,14 @@ export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbeP
     return { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) };
 }
 
-/** Where to probe first. */
+/** The paths for the first probe, from the inputs and the state. */
 export function expectedPaths({ inputs, state }: Target): ProbePaths {
     return probePaths(withDirectories(inputs, ifResettable(state.directories)));
 }
 
 /**
- * Probes again if `first`, a probe of the expected paths, shows that the node uses others. Once an interrupted removal has deleted
- * the service, only the state knows its directories.
+ * Probes again if the `first` probe shows that k0s uses other paths than expected. If an interrupted removal has
+ * deleted the k0s service, the directories come from the state.
  */
 export async function followLayout(
     target: HostView,
@@ -58,7 +61,8 @@ export async function followMkeLayout(
     const inputs = inputsOnHost(context.inputs, host);
     const defaults = await readMkeDefaults({ ...context, inputs });
     if (defaults === undefined) return host;
-    // Data in the default directory must stay visible to the decision.
+    // If the probed directory already holds k0s data, keep it, so that planning does not mistake the host for a blank
+    // one.
     const found = defined({
         dataDir: hasK0sData(host) ? undefined : defaults.dataDir,
         kubeletRootDir: defaults.kubeletRootDir,
@@ -69,7 +73,7 @@ export async function followMkeLayout(
         : target.probe(probePaths({ ...inputs, ...found }), commandDeadline());
 }
 
-/** A reset empties discovered directories too, so they must satisfy the rules for the inputs. */
+/** Accepts discovered directories only if they pass the same validation as the inputs, because a reset erases them. */
 function ifResettable(found: Directories | undefined): Directories | undefined {
     return found !== undefined && (directory(found.dataDir) ?? rootProblem(found)) === undefined ? found : undefined;
 }

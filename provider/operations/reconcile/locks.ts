@@ -10,8 +10,11 @@ import { type End, isConnectionLost } from "./retry-policy";
 import { clusterElsewhere, type Session } from "./session";
 
 /**
- * Locks are taken in this order, and one of each at a time, so they cannot deadlock: the control plane's or the node's, a slot of the
- * pool, a drain slot.
+ * The locks of an operation, all backed by Leases. A "slot" is one permit of a semaphore. To avoid deadlock, an
+ * operation holds at most one lock of each kind, and takes them in this order:
+ * 1. the control plane's lock, or the worker's own lock;
+ * 2. a slot of the worker pool (`maxUnavailable`);
+ * 3. a drain slot (`drain.concurrency`).
  */
 
 /** Controllers share one lock, so that membership changes one at a time. Each worker has its own (safety.md 14). */
@@ -43,7 +46,7 @@ export function inSlot<T>(
         try {
             return await action(held);
         } catch (error) {
-            // After a lost connection, the operation may still succeed through another helper.
+            // A lost connection is not recorded, because the operation may still succeed through another controller.
             if (!isConnectionLost(error)) run.failures.add(inputs, cluster.helperFacts.clusterId);
             throw error;
         }
@@ -65,7 +68,10 @@ function lockOf({ role }: NodeInputs, node: string, machine = ""): OperationLock
     return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machine !== "" && { machine }) };
 }
 
-/** What an interrupted operation left in the lock. A worker's lock cannot be found until its name is known. */
+/**
+ * Reads the progress that an interrupted operation saved in the lock's Lease. Finding a worker's Lease requires its
+ * node name.
+ */
 export async function recordInLock({
     cluster,
     inputs,
@@ -81,8 +87,10 @@ export async function isChanging({ cluster, inputs }: Session): Promise<boolean>
 }
 
 /**
- * A refusal normally ends the operation before the lock (safety.md 7). But a member that is joining or leaving looks broken, so while the
- * control plane's lock is held, only the plan under it counts. `wasChanging`: the lock was held before the facts were gathered.
+ * True if the caller should ignore this refusal, wait for the lock and plan again. A refusal normally fails the
+ * operation without taking the lock (safety.md 7). But an etcd member that another operation is adding or removing
+ * looks broken, so a refusal about quorum or stray members is unreliable while that operation holds the lock.
+ * `wasChanging` is true if the lock was held just before the facts were gathered.
  */
 export async function leftToLock({ cluster, log }: Session, refusal: Refusal, wasChanging: boolean): Promise<boolean> {
     if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.stands === true) return false;

@@ -13,8 +13,9 @@ import { machineOn, openTarget, probeTarget } from "./target";
 import type { Abandon } from "./task";
 
 /**
- * Handles the only controller while its API is down. k0s is started only if that is proven safe, and without a lock, because the lock
- * lives in the cluster.
+ * Handles a single-controller cluster whose API is down. If starting k0s is proven safe, tells the reconcile loop to
+ * start it and retry. No lock is taken, because the lock is a Lease in that cluster. Otherwise throws, or calls
+ * `abandon` if the program permits giving up the cluster.
  */
 export async function startAlone<T>(
     node: Node,

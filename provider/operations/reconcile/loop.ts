@@ -1,4 +1,7 @@
-/** The loop that every operation runs: connect, gather facts, plan, lock, gather and plan again, apply. */
+/**
+ * The loop that every operation runs. One "round" is: connect, gather facts, plan, lock, gather and plan again, apply.
+ * Each round accesses the cluster through one existing controller, the "helper".
+ */
 import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
 import type { LeaveAlone } from "../../decide/plans/plan";
@@ -71,7 +74,8 @@ async function runRound<T>(session: Session, round: (session: Session) => Promis
 async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<End<T>> {
     const { node, run, log, cluster } = session;
     const helper = { host: cluster.helper.address, clusterId: cluster.helperFacts.clusterId };
-    // A worker may depend on its helper afterwards, so it avoids one that is leaving, and other removals wait for it.
+    // A worker may keep using its helper as its API server. So it avoids a controller that is being removed, and
+    // records its helper so that controller removals wait for it.
     if (mayJoin(task) && node.inputs.role === "worker") {
         if (run.inFlight.isLeaving(helper.host))
             return { again: "helper-removed", first: () => run.inFlight.untilLeft(helper.host, log) };
@@ -111,7 +115,7 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
     });
 }
 
-/** The removal is an operation of its own, with its own lock. It is attempted once per host. */
+/** Removes a dead node that blocks this operation. The removal takes its own lock, and is attempted once per host. */
 async function removeFirst(node: Node, dead: DeadNode): Promise<void> {
     const { host } = dead.inputs;
     logOf(node.inputs).line(`${host} appears to be dead and must leave first`, "quiet");
@@ -143,7 +147,10 @@ function mayJoin({ action }: { readonly action: Action }): boolean {
     return action === "add" || action === "update";
 }
 
-/** Returns true once for each helper that is too new for this join, or that was upgraded after the session had opened. */
+/**
+ * True if the round should restart with another helper, because this helper's k0s is too new for the join or was
+ * upgraded after the session opened. Each controller is avoided only once.
+ */
 function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts): boolean {
     const isUnfit = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
     if (!isUnfit || avoidedHelpers.includes(cluster.helper.address)) return false;

@@ -1,4 +1,7 @@
-/** Builds what the pipelines work with. */
+/**
+ * Builds the `Operation`, the context that every pipeline step receives, from a `Round` (connections, facts, plan and
+ * lock).
+ */
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
@@ -25,11 +28,11 @@ export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
 /** A round, and how its node counts towards `maxUnavailable`. */
 export interface PoolRound<P = unknown> extends Round<P> {
-    /** A worker without a pool joins `DEFAULT_POOL`. */
+    /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
     readonly isPooled?: boolean;
-    /** The node already holds a slot of its pool. */
+    /** The node already holds a slot: one of its pool's `maxUnavailable` permits. */
     readonly hasSlot?: true;
-    /** Nodes that this run removes, and that do not count. */
+    /** Nodes that this run removes. They do not count as unavailable. */
     readonly departing?: readonly string[];
 }
 
@@ -52,7 +55,7 @@ export function whileAway<T>(
     return inSlot(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }, wasChanged, action);
 }
 
-/** Starts the node's progress afresh, except for the record of whether it has been changed. */
+/** Also resets `node.progress`, but keeps the flags that record whether an earlier attempt changed the node. */
 export function operationOf(round: Omit<PoolRound, "plan">): Operation {
     const { session, facts, held } = round;
     const { node, run, inputs, cluster, log } = session;
@@ -96,7 +99,10 @@ export function onHost(operation: Operation, { target, inputs }: Session, hostFa
     };
 }
 
-/** The other controllers that the program can log in to. Each checks that it can reach a new one (safety.md 16). */
+/**
+ * The other controllers that can be reached over SSH. Before a controller joins, each tests that it can connect to it
+ * (safety.md 16).
+ */
 export function controllersOf({ inputs, cluster, clusterFacts }: HostOperation, { silent }: Run): HostView[] {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
     const isGone = (host: string): boolean => silent.has(host) && !shareAddress([host], peers);

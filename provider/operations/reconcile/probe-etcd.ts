@@ -10,10 +10,13 @@ import { isStarting } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { Session } from "./session";
 
-/** Milliseconds. An etcd that serves responds at once, and one that hangs never does. */
+/** Milliseconds. A short timeout is enough, because a working etcd responds immediately. */
 const TIMEOUT = 3000;
 
-/** Undefined only if the host provably serves nothing. `early`: the result of a request that was sent along with the probe. */
+/**
+ * Returns undefined only if the host is known to run no etcd. `early` is the result of a request that was sent in
+ * parallel with the host probe.
+ */
 export async function targetEtcdOf(
     session: Session,
     { data, units: { controller } }: HostFacts,
@@ -21,7 +24,7 @@ export async function targetEtcdOf(
 ): Promise<TargetEtcd | SilentEtcd | undefined> {
     const { target } = session;
     const hasData = data.etcdDatabase || etcdElsewhere(data) !== undefined;
-    // etcd keeps running between two starts of a k0s that was killed.
+    // A service that is restarting counts as running, because etcd outlives a killed k0s process.
     if (!hasData || controller === undefined || !isStarting(controller)) return undefined;
     const first = await early;
     if (first !== undefined && !("hangs" in first)) return first;
@@ -30,7 +33,8 @@ export async function targetEtcdOf(
     if (!("hangs" in answer)) return answer;
     if (await isPortClosed(target)) return undefined;
     if (deadline.expired) return answer;
-    // The etcd of another cluster rejects the helper's certificate, but accepts the host's own.
+    // The requests above used a certificate of the expected cluster, which another cluster's etcd rejects. Retry with
+    // the host's own.
     const own = await servedBy(() => connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT }));
     return "hangs" in own && (await isPortClosed(target)) ? undefined : own;
 }

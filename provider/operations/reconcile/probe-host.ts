@@ -16,7 +16,7 @@ export type Probed = { readonly host: HostFacts } | { readonly failure: Connecti
 
 /** Seconds that a run waits for a host that the cluster reports dead: one connection attempt, within these bounds. */
 const DEAD_WAIT = { least: 15, most: 30 };
-/** Seconds for each later attempt, which notices a host that has come back. */
+/** The timeout of later attempts in the same run, which only check whether the host has come back. */
 const RECHECK_SECONDS = 1;
 /** A dial ends up to this many seconds before its deadline, because it pauses between attempts. */
 const LONGEST_PAUSE = 5;
@@ -33,7 +33,10 @@ export async function probeHost({ probe, inputs, log }: Session, seconds: number
     }
 }
 
-/** Waits up to `timeouts.connect`, but only briefly, and once per run, if the cluster confirms that the node is dead. */
+/**
+ * Probes the host, waiting up to `timeouts.connect` for it. If the cluster confirms that the node is dead, waits only
+ * `DEAD_WAIT`, once per run.
+ */
 export async function probeUnlessDead(session: Session, action: Action, view: Promise<ClusterFacts>): Promise<Probed> {
     const { host, timeouts, connection } = session.inputs;
     const { silent } = session.run;
@@ -76,7 +79,10 @@ function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
     return node !== undefined || member !== undefined;
 }
 
-/** The cluster cannot confirm the death of a node that has not joined yet. */
+/**
+ * What the cluster reports about an unreachable node: `dead` (stop waiting), `dying` (unhealthy, so check again) or
+ * `wait` (healthy, or not joined yet).
+ */
 function verdictOn(known: KnownNode, action: Action, cluster: ClusterFacts): "dead" | "dying" | "wait" {
     const { node, member } = tracesOf(known, cluster);
     if (!hasTraces(known, cluster)) return action === "remove" ? "dead" : "wait";

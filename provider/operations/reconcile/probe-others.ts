@@ -1,4 +1,4 @@
-/** What the hosts of other nodes add to the facts of a controller's operation. */
+/** Probes the hosts of other nodes, for facts that a controller's operation cannot get from the cluster. */
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
@@ -19,7 +19,7 @@ import { expectedPaths } from "./layout";
 import type { Session } from "./session";
 import { openTarget, probeBriefly } from "./target";
 
-/** Short, because only a host that responds proves anything. */
+/** A short timeout is safe, because nothing is concluded from a host that does not respond. */
 const PROBE_SECONDS = 5;
 const WORKERS = { concurrency: 32, totalSeconds: 60, timeout: 10_000 };
 
@@ -46,7 +46,10 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
     return unhealthy.filter((member) => hosts.some((host) => host && isErasedHostOf(member, host))).map(({ id }) => id);
 }
 
-/** The engine shows a worker's replacement only after the controllers are done, but its NotReady Node must not block them. */
+/**
+ * Records the new machine IDs of workers whose Nodes are NotReady. The Node of a replaced machine must not block the
+ * controllers, but Pulumi calls the provider for the worker only after the controllers have finished.
+ */
 async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
     const broken = nodes.filter(({ ready }) => !ready);
     const owners = new Set(broken.map(({ annotations }) => annotations[OWNER_ANNOTATION]));
@@ -64,8 +67,8 @@ async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFa
 }
 
 /**
- * For the removal of a controller: reads from each running worker of this stack which API server its kubelet uses now
- * (safety.md 20). For all other workers, the Node's annotation decides.
+ * Before a controller is removed, asks each running worker of this stack which API server its kubelet uses (safety.md
+ * 20). For all other workers, planning uses the server in the Node's annotation.
  */
 export async function withWorkerServers({ inputs, run, log }: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
     if (inputs.role === "worker" || inputs.allowStrandedWorkers) return cluster;

@@ -1,4 +1,7 @@
-/** Dead nodes that the program has dropped, and that must leave before another operation can proceed (safety.md 25). */
+/**
+ * Removes dead nodes that the program no longer wants, ahead of Pulumi's own delete, if they block another operation.
+ * For example, a dead controller must leave etcd before its replacement can join (safety.md 25).
+ */
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { Succession } from "../../decide/plans/predecessors";
 import { tracesOf } from "../../decide/state/dead";
@@ -15,7 +18,10 @@ import { removeNode } from "./remove-node";
 import { type DeadNode, newNode } from "./session";
 import type { Task } from "./task";
 
-/** What the program has given up, from the point of view of this node. */
+/**
+ * Collects what is needed to decide which dead nodes this node's operation may remove: the nodes that are being
+ * replaced, the hosts that the program still lists, and whether `onUnreachable` permits each removal.
+ */
 export function successionOf(
     run: Run,
     { inputs, host, cluster, records }: Facts,
@@ -45,7 +51,10 @@ function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boole
     return onUnreachable === "remove-from-cluster";
 }
 
-/** Uses the dead node's stored inputs if the engine has shown them, and otherwise those of the node that it blocks. */
+/**
+ * Builds the inputs and state for removing a dead node. If the node is being replaced, Pulumi has passed its stored
+ * inputs to `diff`, and they are used. Otherwise the inputs are copied from the node whose operation is blocked.
+ */
 export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helper;
     const stored = run.program.replacements.beside(inputs, clusterId).find(({ old }) => old === dead)?.old;
@@ -65,7 +74,10 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: Departing
     return newNode(run, permitted, { ...dead, clusterId, caFingerprint });
 }
 
-/** An ordinary removal with its own record, so either the blocked operation or the engine's delete finishes it after an interruption. */
+/**
+ * Confirms that the node is dead, then removes it. Progress is recorded as in any removal, so after an interruption
+ * either the blocked operation or Pulumi's delete can finish it.
+ */
 export function removalOfDead({ state }: DeadNode): Task<RemovePlan, void> {
     return {
         action: "remove",

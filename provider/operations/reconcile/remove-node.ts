@@ -22,7 +22,7 @@ export function removalOf(round: PoolRound<RemovePlan>, options: RemovalOptions)
     return [operation, { ...plan, host, recordAs }];
 }
 
-/** Runs the removal pipeline, for a delete, a rebuild or a dead node. */
+/** Runs the removal pipeline: for a delete, for a dead node, or before a broken node is joined again (a rebuild). */
 export async function removeNode(round: PoolRound<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
@@ -30,7 +30,7 @@ export async function removeNode(round: PoolRound<RemovePlan>, options: RemovalO
     await checkRemoval(operation, removal, "host");
     operation.progress.begun = true;
     if (operation.kind !== "worker") return removeController(operation, removal);
-    // If the host vanishes meanwhile, the next round finds it unreachable and finishes the removal without it.
+    // Allow a retry after a lost connection. If the host has died, the retry finishes the removal without it.
     operation.progress.isResumable = removal.recordAs === "remove" && mayRemoveDead(session.inputs);
     return removeWorker(operation, removal);
 }

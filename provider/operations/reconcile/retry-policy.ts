@@ -25,20 +25,27 @@ const ALWAYS = { change: Infinity, read: Infinity };
 
 const lookingAgain = (why: string): string => `looking for a controller again: ${why}`;
 
+/**
+ * The reasons to run another round (attempt) of the reconcile loop, and how often each is allowed. The "helper" is the
+ * existing controller through which a round accesses the cluster.
+ */
 const RETRY_POLICIES = {
-    /** The helper is the node itself under another address. */
+    /** The helper turned out to be the node itself, under another address. */
     "helper-is-target": { times: ONCE },
-    /** The helper stopped responding. A change may lose several while it waits for its turn. */
+    /** The helper stopped responding. This can happen several times while a change is queued behind other nodes. */
     "helper-lost": { times: { change: 3, read: 1 }, message: lookingAgain },
     /** This run has removed the helper, or tried to. */
     "helper-removed": { times: ALWAYS, message: lookingAgain },
-    /** No controller can help while this run is removing some. */
+    /** No controller is usable, and this run is still removing some of them. */
     "helpers-leaving": { times: ALWAYS },
-    /** The only candidate is joining in this run, which rarely takes these two minutes. */
+    /** The only possible helper is still joining in this run. 24 retries allow it about two minutes. */
     "helper-joins": { times: { change: 24, read: 1 }, message: lookingAgain },
     /** The helper is already upgraded. Each controller is passed over at most once. */
     "helper-newer": { times: ALWAYS },
-    /** The program has dropped the only usable controllers and changed the credentials at once. */
+    /**
+     * The stored credentials were rejected, so try the current ones. One edit may both drop controllers and rotate the
+     * SSH key.
+     */
     "stored-login": { times: ONCE },
     /** The node is the only controller, and had to be started. */
     "started-alone": { times: ONCE },
@@ -63,7 +70,7 @@ export interface Again {
     readonly error?: MkeError;
 }
 
-/** How a round ends. */
+/** The outcome of a round: a result, a refusal, a retry, or dead nodes to remove before the next round. */
 export type End<T> =
     { readonly done: T } | { readonly refused: Refusal } | Again | { readonly removeFirst: readonly DeadNode[] };
 

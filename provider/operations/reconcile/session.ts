@@ -29,12 +29,15 @@ import type { NodeOutputs } from "../../state/outputs";
 import { expectedPaths, followLayout, probePaths } from "./layout";
 import { briefSeconds, logOf, openTarget } from "./target";
 
-/** Seconds to find a helper among all candidates, each of which may run into its own dial timeout. */
+/**
+ * Seconds to find a helper: the existing controller through which an operation accesses etcd and the Kubernetes API.
+ * Each candidate may run into its own dial timeout.
+ */
 const HELPER_SECONDS = 120;
-/** Seconds to find another helper for what remains after the last stage. */
+/** Seconds for `clusterElsewhere` to find another helper. */
 const ELSEWHERE_SECONDS = 30;
 
-/** The subject of one operation, across all its rounds. */
+/** The node that an operation acts on. This object is kept across the rounds (attempts) of the reconcile loop. */
 export interface Node extends TrackedNode {
     readonly run: Run;
     progress: Progress;
@@ -46,22 +49,28 @@ export interface Node extends TrackedNode {
     usesCurrentLogin?: boolean;
     /** Hosts of the dead nodes whose removal this operation has attempted. */
     readonly removedFirst: string[];
-    /** It continues an operation that has changed the node in this run. */
+    /** This operation continues another one that has already changed the node in this run. */
     readonly isUnderway?: true;
-    /** Repeats the part of its plan that the run's other operations can invalidate while it queues. */
+    /** Repeats the checks that other operations of the run can invalidate while this node is queued. */
     recheck?: () => Refusal | undefined;
 }
 
 export type StoredNode = Node & { readonly state: NodeOutputs };
 
-/** A dead node that another operation removes. Its state is what the cluster or the engine has shown. */
+/**
+ * A dead node that another node's operation removes. Its state comes from Pulumi's `diff` call or from the cluster's
+ * records.
+ */
 export type DeadNode = Node & { readonly state: DepartingNode };
 
 export function newNode<S extends KnownNode>(run: Run, inputs: NodeInputs, state: S): Node & { readonly state: S } {
     return { run, inputs, state, progress: newProgress(state.installedBinary), avoidedHelpers: [], removedFirst: [] };
 }
 
-/** A read accepts the first controller that responds. Before a change, all that respond must agree (safety.md 1). */
+/**
+ * A read uses the first controller that responds. For a change, all that respond must belong to the same cluster
+ * (safety.md 1).
+ */
 export type Purpose = "read" | "change";
 
 /** The connections of one round: to the node's host, and to the cluster through a helper controller. */
@@ -81,7 +90,7 @@ interface SessionOptions {
     /** Addresses under which the node was found among the controllers. */
     readonly ownAddresses?: readonly string[];
     readonly seconds?: number;
-    /** A controller that is not asked. */
+    /** A controller that must not be used as the helper. */
     readonly without?: string;
     /** Starts the first probe of the host while the helper is being found. */
     readonly probesEarly?: boolean;
@@ -91,26 +100,28 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = HELPER_SECONDS, without, probesEarly = false } = options;
     const [log, target, pins] = [logOf(inputs), openTarget(node), pinsOf(node)];
-    const noted = (facts: HostFacts): HostFacts => {
+    const recordProbe = (facts: HostFacts): HostFacts => {
         run.silent.delete(inputs.host);
         run.silent.declareLost(lostHostsIn(facts.marker));
         return facts;
     };
-    const glance = probesEarly
-        ? unlessLost(run.silent, inputs.host, () => sharedProbe(node, target).then(noted))
+    const earlyProbe = probesEarly
+        ? unlessLost(run.silent, inputs.host, () => sharedProbe(node, target).then(recordProbe))
         : undefined;
-    // Its failure is of no interest if no helper is found.
-    glance?.catch(() => undefined);
-    let early = glance;
+    // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
+    earlyProbe?.catch(() => undefined);
+    let early = earlyProbe;
     const probe = async (deadline: Deadline): Promise<HostFacts> => {
-        const first = early ?? target.probe(expectedPaths(node), deadline).then(noted);
+        const first = early ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
         early = undefined;
         return followLayout(target, node, await first, deadline);
     };
     const isController = inputs.role !== "worker";
-    const probeOwn = (deadline: Deadline): Promise<HostFacts> => target.probe(probePaths(inputs), deadline).then(noted);
+    const probeOwn = (deadline: Deadline): Promise<HostFacts> =>
+        target.probe(probePaths(inputs), deadline).then(recordProbe);
     const candidates = candidatesFor(node, pins.clusterId).filter(({ host }) => host !== without);
-    // A new controller may be a restored one, whose marker spares the wait for its predecessors.
+    // If a backup was restored on this host, its marker file lists the lost controllers. Reading it avoids waiting for
+    // them to time out.
     const hasSilent = candidates.some(({ host }) => run.silent.has(host) && !run.silent.isLost(host));
     if (isController && node.isNew && hasSilent)
         probeOwn(Deadline.afterSeconds(briefSeconds(inputs))).catch(() => undefined);
@@ -123,9 +134,10 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
         onlyToRead: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwn(deadline)),
         lastResort: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
-            // A worker names no controllers, but its marker may explain their silence.
-            if (!isController) return glance === undefined ? [] : optional(glance).then(() => []);
-            const facts = await (glance ?? probeOwn(deadline));
+            // A worker's host cannot supply further controllers, but its marker file may record that the listed ones
+            // were lost.
+            if (!isController) return earlyProbe === undefined ? [] : optional(earlyProbe).then(() => []);
+            const facts = await (earlyProbe ?? probeOwn(deadline));
             onProbed(facts);
             return controllersNamedBy(target, facts, inputs.connection, deadline);
         },
@@ -162,7 +174,10 @@ export async function withSession<T>(node: Node, action: (session: Session) => T
     }
 }
 
-/** Concurrent reads share one probe of a controller. Those that only need a helper do not check the host key in the state. */
+/**
+ * Concurrent reads share one probe of a controller. The shared probe may not have verified the SSH host key in this
+ * node's state, so probe again if the keys differ.
+ */
 async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
     const { host, connection, role } = node.inputs;
     const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(briefSeconds(node.inputs))];
@@ -184,7 +199,10 @@ export async function clusterElsewhere(
     return { ...cluster, close };
 }
 
-/** First the program's list, then the controllers that other resources name for the cluster, and last those that are leaving. */
+/**
+ * The possible helpers, in order: the node's own list, then controllers known from other resources. Avoided and
+ * departing controllers come last.
+ */
 export function candidatesFor(node: Node, clusterId: string | undefined): ControllerAddress[] {
     const { inputs, run, avoidedHelpers, usesCurrentLogin = false } = node;
     const listed = inputs.cluster.controllers;
@@ -196,8 +214,9 @@ export function candidatesFor(node: Node, clusterId: string | undefined): Contro
 }
 
 /**
- * An update never moves a node to another cluster, so the IDs in the state and in the program must agree. For that ID, the program may
- * pin a CA that has replaced the stored one (safety.md 1).
+ * The cluster ID and CA fingerprint that a helper must have. An update never moves a node to another cluster, so the
+ * IDs in the state and the program must agree. If the state has an ID, the program may override the stored fingerprint,
+ * as needed after a CA rotation (safety.md 1).
  */
 export function pinsOf({ inputs: { host, cluster }, state }: Node): Pins {
     const agreed = (input: "id" | "caFingerprint", stored: string | undefined): string | undefined => {

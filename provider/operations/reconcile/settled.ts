@@ -6,10 +6,16 @@ import type { Scenario } from "../../decide/tables/matrix-steps";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { NodeInputs } from "../../model/inputs";
 
-/** A normal join or leave passes through states that last up to 15 s (observed.md). Never longer than `timeouts.ready`. */
+/**
+ * How long to wait for a transient state, capped by `timeouts.ready`. Those of a normal join or leave last up to 15 s
+ * (observed.md).
+ */
 const TRANSIENT_SECONDS = 30;
 const POLL_INTERVAL = 1000;
-/** An operation that got the lock within this many milliseconds has not waited for another one. */
+/**
+ * Milliseconds. An earlier wait counts only if it ended this recently; after a longer wait for the lock, the cluster
+ * may have changed.
+ */
 const SOON = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
@@ -32,7 +38,11 @@ export interface Outlasted {
     readonly at: number;
 }
 
-/** Gathers and plans until the facts no longer look transient. A state that has just outlasted the `earlier` wait is not waited for again. */
+/**
+ * Gathers facts and plans until the plan no longer reports a transient state (`lookAgain`), or time runs out. An
+ * operation calls this before and after taking the lock. If the `earlier` call has just timed out on the same state,
+ * the second call does not wait again.
+ */
 export async function settled<P extends Transient>(
     { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },
     gather: () => Promise<Facts>,

@@ -14,12 +14,12 @@ import { type Machine, newProgress } from "../../stages/operation";
 import { rowOf } from "../../state/outputs";
 import { expectedPaths, followLayout, probePaths, type Target } from "./layout";
 
-/** A refresh does not wait for a host that is down, as a create waits for one that boots. */
+/** The connection timeout for reads such as a refresh. Unlike a create, they need not wait for a machine to boot. */
 const BRIEF_SECONDS = 20;
 
 export const PROBE_STAGE = "probing the host";
 
-/** Unless the program specifies a host key, the host must show the one in the state. */
+/** Opens the host over SSH. Unless the program specifies a host key, the key in the state is pinned. */
 export function openTarget({ inputs: { host, connection }, state }: Target): HostView {
     return openHost(host, connection, connection.hostKey === undefined ? state.hostKey : undefined);
 }
@@ -35,7 +35,7 @@ export function probeTarget(
     return tellingProgress(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
 }
 
-/** Probes the directories in `inputs`, silently. */
+/** Probes the directories in `inputs`, with a short timeout and without logging progress. */
 export function probeBriefly(host: HostView, inputs: NodeInputs, seconds = briefSeconds(inputs)): Promise<HostFacts> {
     return host.probe(probePaths(inputs), Deadline.afterSeconds(seconds));
 }
@@ -44,7 +44,10 @@ export function briefSeconds({ timeouts }: NodeInputs): number {
     return Math.min(timeouts.connect, BRIEF_SECONDS);
 }
 
-/** The subject of stages that touch only the host. Its commands fail if another machine responds. */
+/**
+ * The context for steps that need only the host. Its commands fail if a machine other than the probed one responds at
+ * the address.
+ */
 export function machineOn(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): Machine {
     return {
         kind: kindOf(inputs.role),
@@ -60,7 +63,7 @@ export function logOf(inputs: NodeInputs): Log {
     return rowLog(rowOf(inputs), "status");
 }
 
-/** A host with another key has responded, so it does not count as unreachable (safety.md 4). */
+/** An SSH host key mismatch does not count as unreachable, because some machine did respond (safety.md 4). */
 export function isUnreachable(error: unknown): error is ConnectionError {
     return error instanceof ConnectionError && !(error instanceof HostKeyError);
 }

@@ -6,7 +6,9 @@ import type { HeldLock } from "../../lock";
 import type { Action } from "../../run/in-flight";
 import type { Session } from "./session";
 
-/** A plan, with what it was derived from. */
+/**
+ * One pass of the reconcile loop: its connections, the facts that it gathered, and the plan that it derived from them.
+ */
 export interface Round<P = unknown> {
     readonly session: Session;
     readonly facts: Facts;
@@ -18,18 +20,27 @@ export interface Round<P = unknown> {
 /** Runs instead of the task if the only controller cannot start and the program allows giving the cluster up. */
 export type Abandon<T> = (refusal: MkeError) => T | Promise<T>;
 
-/** What one kind of operation contributes to the reconcile loop. A task without a result may plan to leave the node alone. */
+/**
+ * The callbacks with which an add, update or removal plugs into the reconcile loop. Only a task that returns no value
+ * may plan to do nothing (`LeaveAlone`).
+ */
 export interface Task<P extends Plan, T> {
     readonly action: Action;
-    /** Has no side effects. It is called before and under the lock, and only the second plan is applied (safety.md 7). */
+    /**
+     * Must have no side effects. It is called before and after the lock is taken, and only the second plan is applied
+     * (safety.md 7).
+     */
     readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? LeaveAlone : never);
     /** Shares what a plan has found with the run's other operations. */
     readonly onPlanned?: (facts: Facts, plan: P | Refusal | LeaveAlone) => void;
-    /** A result that needs no lock. It ends the task after the first plan. */
+    /** Called after the first plan. If it returns a value, the task ends with that value and takes no lock. */
     readonly resultWithoutLock?: (round: Round<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */
     readonly prepare?: (round: Round<P>) => Promise<void>;
-    /** Whether the lock covers the host's machine besides the node. Default: unless the state records another machine. */
+    /**
+     * Whether to lock the host's machine ID as well as the node. Default: true, unless the state records a different
+     * machine.
+     */
     readonly locksMachine?: (facts: Facts) => boolean;
     /** Checks under the lock that must pass before dead nodes are removed for this task. */
     readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;

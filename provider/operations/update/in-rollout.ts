@@ -1,4 +1,8 @@
-/** An update that interrupts a healthy node takes its turn, or is deferred with none of its changes (safety.md 36). */
+/**
+ * Runs an update as part of the cluster's rolling update. An update that disrupts a healthy node waits for its "turn":
+ * its permission to take the node out of service. If it stays blocked, it is "deferred": it succeeds with a warning,
+ * and its changes are left for a later run (safety.md 36).
+ */
 import { documentPath } from "../../basics/documents";
 import { describeStop } from "../../decide/plans/turn-blockers";
 import { withLogins } from "../../inputs/controllers";
@@ -28,7 +32,9 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: 
     return k0sVersion === undefined || isOlder(k0sVersion, target) || drift.includes(INTERRUPTED_UPGRADE);
 }
 
-/** Drift with which a node goes before the others. */
+/**
+ * Entries of the `drift` output that indicate a failed or interrupted update. Such a node is updated before the others.
+ */
 const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNPROVEN_CHANGE];
 export const ONLY_REPAIR: readonly Work[] = ["upgrade", "maintenance"];
 
@@ -50,7 +56,10 @@ export function placeOf({ run, olds, given }: UpdateRequest): Place {
     };
 }
 
-/** An update without an upgrade or a new maintenance. A deferral succeeds, because Pulumi starts nothing after a failure. */
+/**
+ * Runs an update without an upgrade or a new maintenance. A blocked update is deferred rather than failed, because
+ * after a failure Pulumi starts no further step, including one that might unblock it.
+ */
 export async function converge(place: Place, request: UpdateRequest, postponed: readonly Work[]): Promise<Updated> {
     const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
         updateOnHost(request, { postponed, hasTurn });
@@ -61,7 +70,7 @@ export async function converge(place: Place, request: UpdateRequest, postponed: 
     return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
 
-/** Repairs the node if necessary, prepares it, and then takes its turn. */
+/** Runs an upgrade or a maintenance: repairs the node if necessary, prepares it, and applies the change in its turn. */
 export async function withScheduledWork(place: Place, request: UpdateRequest): Promise<Updated> {
     const { rollout, self } = place;
     const { run, olds, given } = request;
@@ -99,7 +108,10 @@ export async function withScheduledWork(place: Place, request: UpdateRequest): P
     return pending(hasWork ? await converge(place, rest, ONLY_REPAIR) : { ...storeInputs(rest), made });
 }
 
-/** Even a refusal stops an upgrade or a maintenance, so that the cluster is not left half changed. */
+/**
+ * Makes any error stop the rollout of an upgrade or maintenance, even a refusal that changed nothing, so that the
+ * cluster is not left half changed.
+ */
 export function stoppingOnFailure<T>({ run, olds, given }: UpdateRequest, running: Promise<T>): Promise<T> {
     return running.catch((error: unknown) => {
         run.failures.add(given, olds.clusterId, { stops: "turns", name: olds.nodeName });
@@ -109,7 +121,10 @@ export function stoppingOnFailure<T>({ run, olds, given }: UpdateRequest, runnin
 
 type Deferred = Pick<BlockedTurn, "what">;
 
-/** If `first` is a queue, makes the attempt in the node's turn. A blocked node tries again whenever another node of this run has completed. */
+/**
+ * If the `first` result is a queue to wait in, runs `attempt` in the node's turn. A blocked node tries again whenever
+ * another node of this run has completed.
+ */
 async function inTurn(
     { rollout, self, stoppedBy }: Place,
     first: Updated | Deferred | TurnQueue,
@@ -129,14 +144,20 @@ async function inTurn(
     return result;
 }
 
-/** The inputs of a deferred node. It keeps the image bundles of its upgrade, because k0s's new system pods do not wait for its turn. */
+/**
+ * The inputs to apply to a deferred node. They include the upgrade's image bundles, because k0s rolls out its new
+ * system pods to all nodes, upgraded or not.
+ */
 function heldBack(given: GivenInputs, outs: NodeOutputs, upgrades: boolean): GivenInputs {
     const kept = withoutUnapplied(given, outs);
     const others = Object.entries(kept.files).filter(([path]) => !isBundle(path, given));
     return upgrades ? { ...kept, files: { ...Object.fromEntries(others), ...bundlesOf(given) } } : kept;
 }
 
-/** The inputs for a repair before the turn. The node stays on `version`, and drop-ins for containerd 2 would break containerd 1. */
+/**
+ * The inputs for a repair that precedes an upgrade. The node still runs `version`, so it keeps its old containerd
+ * drop-ins if the new ones are for containerd 2, which would break containerd 1.
+ */
 function inputsFor(version: string | undefined, outs: NodeOutputs, requested: GivenInputs): GivenInputs {
     const given = withoutNewMaintenance(requested, outs);
     if (upgradeTarget(given) === undefined) return given;

@@ -1,4 +1,4 @@
-/** One attempt at an update. */
+/** Runs one attempt at a node's update, and converts its result or failure into outputs for Pulumi. */
 import { ConnectionError, reasonOf } from "../../basics/errors";
 import type { AddOnHost } from "../../decide/tasks/add";
 import { settingsBefore } from "../../decide/tasks/changes";
@@ -33,7 +33,10 @@ export interface Updated {
     readonly made?: Origin | undefined;
 }
 
-/** `drift`: what the state records if the attempt fails after it has changed the host. */
+/**
+ * Returns the new outputs, the reason that the update is blocked (`BlockedTurn`), or the rollout queue to wait in
+ * before trying again (`TurnQueue`). `drift` is recorded in the state if the attempt fails after changing the host.
+ */
 export async function updateOnHost(
     request: UpdateRequest,
     attempt: Attempt,
@@ -45,7 +48,8 @@ export async function updateOnHost(
     const node = newNode(run, isJoining ? run.program.withRoomToReplace(news) : news, olds);
     const failed = (operation: HostOperation, error: unknown): InitFailure =>
         new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
-    // Settings that a later removal needs must reach the state, even if nothing can be done for the node.
+    // If the node cannot be updated, still save inputs such as `onUnreachable`, because a later delete reads them from
+    // the state.
     const abandon = (cause: unknown): undefined => {
         if (!changesOnlyStored(olds, news)) throw cause;
         logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
@@ -55,7 +59,8 @@ export async function updateOnHost(
         if (isJoining)
             return (await reconcile<AddOnHost, Joined | undefined>(node, { ...joinTask(run, options), abandon }))
                 ?.found;
-        // If a turn loses its connection and the next round cannot resume it, the turn's failure is the one to report.
+        // If a change fails on a lost connection and the retry cannot resume it, report the change's error rather than
+        // the retry's.
         const failures: unknown[] = [];
         const task = { ...repairTask(node, options, attempt, (error) => failures.push(error)), abandon };
         const result = await reconcile<RepairPlan, Repaired | undefined>(node, task).catch((error: unknown) => {
@@ -74,9 +79,10 @@ export async function updateOnHost(
         .track(node, isJoining ? "add" : "update", () => Prefetch.during(node, reconcileNode))
         .catch(ifStillUnreachable(olds, abandon))
         .catch((error: unknown) => {
-            // With any other status, the state already calls for another update. A failed turn must also go first then.
-            const isNew = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
-            throw isNew ? storingDrift(error, { id, given, outs: olds, drift }) : error;
+            // Record drift so that the next `up` retries. A status other than "ready" already causes a retry, but a
+            // node that failed in a rollout needs the drift anyway, to be updated before the other nodes.
+            const recordsDrift = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
+            throw recordsDrift ? storingDrift(error, { id, given, outs: olds, drift }) : error;
         });
     if (found === undefined) return storeInputs(request);
     if (!("status" in found)) return found;
@@ -87,7 +93,8 @@ export async function updateOnHost(
 export function storeInputs({ olds, given }: UpdateRequest): Updated {
     const outs = outputsOf(given, { ...foundIn(olds), hostKey: keyToKnow(withLogins(given), olds.hostKey) });
     const { lifecycle: _, ...withoutLifecycle } = outs;
-    // A controller's output mirrors its record in the cluster, which was not written.
+    // Do not add `lifecycle` to a controller's outputs. It would imply that these resource options were also recorded
+    // in the cluster.
     return { outs: given.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
 }
 

@@ -1,4 +1,7 @@
-/** The task that repairs or rebuilds a node, and applies what the program has changed. */
+/**
+ * The reconcile task of an update. It applies changed inputs and repairs drift, or rebuilds the node: removes it and
+ * joins it again.
+ */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import type { RebuildRemoval } from "../../decide/plans/rebuild";
@@ -34,13 +37,22 @@ const CLUSTER_SIDE = ["cluster", "lifecycle"];
 
 export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "store" });
 
-/** `renamed`: the state of a worker that a rebuild has removed, and that must join under another name and lock. */
+/**
+ * `renamed` holds the state of a worker that a rebuild has removed. The caller must join it under its new name, which
+ * has a different lock.
+ */
 export type Repaired = FoundOutputs | { readonly renamed: KnownNode } | BlockedTurn | TurnQueue;
 
 export interface Attempt {
-    /** Work that is left to a later attempt. With none, the node has been prepared for an upgrade or a maintenance. */
+    /**
+     * The work that this attempt skips. Empty if this attempt performs an upgrade or maintenance that has been
+     * prepared.
+     */
     readonly postponed: readonly Work[];
-    /** Without its turn, a plan that interrupts a healthy node only returns the queue to wait in. */
+    /**
+     * True if the rollout has admitted this node. Otherwise a plan that disrupts a healthy node only returns the queue
+     * to wait in.
+     */
     readonly hasTurn: boolean;
 }
 
@@ -63,7 +75,8 @@ export function repairTask(
             node.awaitsJoin = plan.kind === "blocked" && plan.awaitsJoin === true;
         },
         resultWithoutLock: queue,
-        // The join of a renamed worker locks its new name before the machine.
+        // Do not lock the machine of a worker that will be renamed. Its join takes the lock for the new name first, and
+        // then the machine's.
         locksMachine: (facts) => nameAfterRebuild(facts) === facts.nodeName,
         prepare: async (round) => {
             if (round.plan.kind !== "rebuild") return;
@@ -111,8 +124,9 @@ export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
 }
 
 /**
- * An update of an unreachable host succeeds if none of its changes needs the host. With no change at all, it succeeds only for a dead
- * node and a user who permits removing dead nodes: a failure would stop the engine before it repairs the others.
+ * True if an update can succeed while the host is unreachable, because none of the changed inputs needs the host. If no
+ * input changed, the node must be dead and the user must permit removing dead nodes: failing would then stop Pulumi
+ * before it repairs the other nodes.
  */
 export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
     if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;
@@ -121,8 +135,9 @@ export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
 }
 
 /**
- * Removes what is left of the node and joins its host again, under the same lock (safety.md 12). After a kill in between, the next
- * update finds a blank host and joins it. Two workers may have swapped names, so a renamed one releases its lock first.
+ * Removes what is left of the node and joins its host again, under the same lock (safety.md 12). If the run is killed
+ * in between, the next update finds a blank host and joins it. A worker whose name changes releases its lock before the
+ * join, because two workers that swapped names would otherwise deadlock.
  */
 async function rebuild(
     { failed }: JoinOptions,

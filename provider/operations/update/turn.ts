@@ -1,4 +1,4 @@
-/** How the plan of an update takes part in the rollout. */
+/** Queues and runs a node's "turn": its part of a rolling update, from the first check until it is back in service. */
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { disrupts, withoutRepairs } from "../../decide/plans/sequence";
@@ -29,7 +29,7 @@ const RECOVERY_SECONDS = 10;
 export interface BlockedTurn extends Plan {
     readonly kind: "blocked";
     readonly what: string;
-    /** A controller's join would lift it. */
+    /** True if the join of another controller would unblock the change. */
     readonly awaitsJoin?: true | undefined;
 }
 
@@ -57,11 +57,11 @@ export function queueOf({ session: { run }, facts: { inputs, nodeName, cluster }
     const { pool = isPooled(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
         return { group: `pool ${pool.name}`, limit: mostAway(pool, nodeName, cluster.nodes), resumes };
-    // Each component has its own settings. Separate worker resources form one group.
+    // Each component has its own settings, so it gets its own canary node. Standalone workers form one group.
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", resumes };
 }
 
-/** A turn never continues after a failed drain. */
+/** Overrides `drain.onFailure`, because an update must never continue after a failed drain. */
 export function turnOperationOf(round: TurnRound): HostOperation {
     const { facts, plan } = round;
     const inputs = hasScheduledWork(plan) ? facts.requested : facts.inputs;
@@ -71,7 +71,10 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     );
 }
 
-/** Runs under the node's lock, so that the next node sees a failure before it starts. A refusal stops no other node, whose update may be the fix. */
+/**
+ * Applies the update. Runs under the node's lock, so that a failure is recorded before the next node starts. A failure
+ * that left the host unchanged does not stop the other nodes, because updating one of them may be the fix.
+ */
 export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     const {
         session: { node, run },
@@ -81,9 +84,9 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     const { clusterId } = facts.cluster.helper;
     const operation = turnOperationOf(round);
     const { progress, nodeName } = operation;
-    // The helper's own k0s may restart meanwhile.
+    // Allow a retry after a lost connection: the controller through which the cluster is accessed may itself restart.
     Object.assign(progress, { begun: true, isResumable: true });
-    // Another node may fail while this one waits for a slot of its pool.
+    // Another node may fail while this node is waiting because of its pool's `maxUnavailable`.
     node.recheck = () =>
         plan.isVoluntary ? refuseAfterStop(run.failures.stoppedBy(clusterId, "turns"), nodeName) : undefined;
     try {
@@ -94,9 +97,10 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
             run.failures.add(facts.inputs, clusterId, { stops: "turns", name: nodeName });
         throw error;
     }
-    const isEvidence = progress.isProven === true && !isAccepted(operation) && isSoundBaseline(progress.baseline);
-    if (isEvidence && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
-    // Another round would find the upgrade or the maintenance done, and defer the node.
+    const countsAsCanary = progress.isProven === true && !isAccepted(operation) && isSoundBaseline(progress.baseline);
+    if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
+    // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
+    // as postponed.
     progress.isResumable = !hasScheduledWork(plan);
     const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };
     const abandoned = abandonedUpgrade(facts.cluster, facts.requested, { ...operation, version: found.k0sVersion });

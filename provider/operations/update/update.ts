@@ -25,7 +25,10 @@ import {
 } from "./in-rollout";
 import { changesOnlyStored, storeInputs, type Updated } from "./on-host";
 
-/** Finishes an interrupted join, repairs drift, applies changed inputs and upgrades. It plans afresh, so stale drift changes nothing. */
+/**
+ * Finishes an interrupted join, repairs drift, applies changed inputs and upgrades k0s. The plan comes from the node's
+ * current condition, so outdated `drift` in the state causes no change.
+ */
 export async function update(run: Run, id: string, olds: NodeOutputs, given: GivenInputs): Promise<Updated> {
     const inputs = withLogins(given);
     await requireSameCluster(olds, inputs);
@@ -35,7 +38,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     const place = placeOf(request);
     const { rollout, self } = place;
     let updated: Updated;
-    // An interrupted join is ordered with the other joins instead.
+    // An interrupted join is not queued in the rolling update. It is ordered with the other joins instead.
     if (olds.status === "joining") updated = await converge(place, request, ONLY_REPAIR);
     else if (upgrades || needsMaintenance(olds, given))
         updated = await rollout.participate(self, () => stoppingOnFailure(request, withScheduledWork(place, request)));
@@ -45,16 +48,18 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
 }
 
 function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
-    // The opt-in may be removed in the middle of a rollout, which only the cluster can tell.
+    // In-place upgrades were switched off. Contact the cluster to find out whether that leaves an upgrade half
+    // finished.
     if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
-    // The user expects the node to be claimed now.
+    // A user who switches to `adopt: "takeOver"` expects this update to take ownership of the host.
     if (news.adopt === "takeOver" && olds.adopt !== "takeOver" && olds.status === "ready") return false;
     return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStored(olds, news);
 }
 
 /**
- * Refuses an update whose new controllers serve another cluster (safety.md 1). The update itself would skip them, find the old
- * cluster through the state, and store a list that no later run can use. If none responds, the update reports that.
+ * Refuses an update whose newly listed controllers belong to another cluster (safety.md 1). Without this check, the
+ * update would skip them, reach the old cluster through addresses in the state, and store a list that no later run can
+ * use. If none of them responds, this check passes.
  */
 export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
