@@ -1,6 +1,6 @@
 import { InputError } from "../provider/basics/errors";
 import { inspect } from "../provider/inspect/inspection";
-import { meantBy } from "../provider/inspect/meant";
+import { targetsOfTopic } from "../provider/inspect/meant";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
 import { filledIn, standaloneSection } from "./runbook";
@@ -56,7 +56,7 @@ async function explainForCluster(
     const found = await inspect(await subjectsIn(file, terminal, flags), { timeout, told: progress.told }).finally(
         progress.end,
     );
-    const affected = meantBy(topic, found, node);
+    const affected = targetsOfTopic(topic, found, node);
     if (node !== undefined && affected.nodes.length === 0) {
         throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
     }

@@ -1,5 +1,5 @@
 import type { ClusterReport } from "../provider/inspect";
-import type { Foresight, HostReport, HostState } from "../provider/inspect/host-report";
+import type { DryRunResult, HostReport, HostState } from "../provider/inspect/host-report";
 import type { Inspection } from "../provider/inspect/inspection";
 import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
@@ -75,7 +75,7 @@ function renderState(state: HostState): Markup {
     return markup`<span class="state ${state}">${STATE_WORDS[state]}</span>`;
 }
 
-function renderPlan(operation: string, plan: Foresight): Markup {
+function renderPlan(operation: string, plan: DryRunResult): Markup {
     if ("refused" in plan) {
         const { refused, evidence, advice = "", topic } = plan;
         const see = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;

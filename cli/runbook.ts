@@ -4,7 +4,7 @@ import { defined } from "../provider/basics/defined";
 import { InputError } from "../provider/basics/errors";
 import { singleLine } from "../provider/basics/single-line";
 import { firstLine } from "../provider/basics/text";
-import type { Meant, MeantNode } from "../provider/inspect/meant";
+import type { TopicTargets, TargetNode } from "../provider/inspect/meant";
 
 const RUNBOOK = join(__dirname, "..", "..", "docs", "runbook.md");
 
@@ -62,7 +62,7 @@ export function inPlaceOfExamples(section: string, values: Partial<Readonly<Reco
 }
 
 /** Maps the runbook's example node to the affected node. */
-export function examplesFor({ name, host, address, memberId }: MeantNode): Partial<Record<Example, string>> {
+export function examplesFor({ name, host, address, memberId }: TargetNode): Partial<Record<Example, string>> {
     return {
         ...(name !== undefined && { c3: name }),
         ...(host !== undefined && { "c3.example.org": host }),
@@ -78,7 +78,7 @@ export function examplesFor({ name, host, address, memberId }: MeantNode): Parti
  * Fills in the section for this cluster. An ambiguous value becomes an upper-case placeholder, with its candidates listed first.
  * Example values must not remain, because they might name a real node.
  */
-export function filledIn(section: string, { nodes, workers, controllers, helpers, locks }: Meant): string {
+export function filledIn(section: string, { nodes, workers, controllers, helpers, locks }: TopicTargets): string {
     const own = onlyOne(nodes) ?? {};
     const [helper, ...others] = helpers.filter(({ memberId }) => memberId !== own.memberId);
     const further = others.flatMap(({ address }) => address ?? []);
@@ -125,7 +125,7 @@ function listed(choices: readonly string[]): string {
     return choices.map((choice) => `- ${singleLine(choice)}\n`).join("");
 }
 
-function describeNode({ name = "unnamed", address, memberId }: MeantNode): string {
+function describeNode({ name = "unnamed", address, memberId }: TargetNode): string {
     const member = memberId === undefined ? "" : `, member ${memberId}`;
     return firstLine(`${name}${address === undefined ? "" : ` at ${address}`}${member}`);
 }

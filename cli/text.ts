@@ -1,6 +1,6 @@
 import { documentPath } from "../provider/basics/documents";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
-import type { Foresight, HostReport } from "../provider/inspect/host-report";
+import type { DryRunResult, HostReport } from "../provider/inspect/host-report";
 import { FINDING_HELPER, type Inspection } from "../provider/inspect/inspection";
 import { describeScenario } from "./scenarios";
 
@@ -82,7 +82,7 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
 }
 
 /** True for a delete that is refused or has notes, and for the plan of the next `up` unless the host is in sync. */
-function needsAttention({ owner, state }: HostReport, operation: string, plan: Foresight): boolean {
+function needsAttention({ owner, state }: HostReport, operation: string, plan: DryRunResult): boolean {
     if (operation === "delete")
         return "refused" in plan || (plan.notes.length > 0 && (plan.does !== "nothing" || owner !== undefined));
     return state !== "as-described" && operation === (owner === undefined ? "create" : "update");
@@ -103,9 +103,9 @@ export function operationsOf({
     update,
     delete: remove,
     scenario,
-}: HostReport): [name: string, foresight: Foresight][] {
+}: HostReport): [name: string, foresight: DryRunResult][] {
     const all = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
-    const plain = (plan: Foresight): Foresight =>
+    const plain = (plan: DryRunResult): DryRunResult =>
         "refused" in plan && scenario !== undefined
             ? {
                   ...plan,
@@ -115,7 +115,7 @@ export function operationsOf({
     return all.flatMap(([name, foresight]) => (foresight === undefined ? [] : [[name, plain(foresight)]]));
 }
 
-function formatPlan(name: string, foresight: Foresight, withSteps: boolean): string[] {
+function formatPlan(name: string, foresight: DryRunResult, withSteps: boolean): string[] {
     if ("refused" in foresight) {
         const { refused, evidence, advice, topic } = foresight;
         if (name === "delete" && !withSteps)

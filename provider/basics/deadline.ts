@@ -39,7 +39,7 @@ export class Deadline {
     }
 
     /** Returns the same deadline, with a listener for the progress that is passed to `tell`. */
-    heardBy(listener: (seen: string) => void): Deadline {
+    withListener(listener: (seen: string) => void): Deadline {
         return new Deadline(this.at, listener, this.input);
     }
 
@@ -70,7 +70,7 @@ export interface WaitOptions<T> {
      * observed (safety.md 18). By default, the engine's exit aborts the wait with an EngineGoneError, and the next run
      * waits again.
      */
-    readonly seesItThrough?: true;
+    readonly isUninterruptible?: true;
     /** Lets Ctrl-C abort the wait even after the node's first change, because the caller rolls that change back. */
     readonly isReversible?: boolean;
 }
@@ -95,12 +95,12 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: look.failed };
         deadline.tell(wordsFor(last));
         if (deadline.expired) throw timedOut(options, last);
-        if (options.seesItThrough !== true) await requireEngine(options.stage, "the wait was cancelled");
+        if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
         await sleep(
             Math.min(pollInterval({ waited: now - started, lastPoll: now - polled }, options), deadline.remaining),
         );
-        if (options.seesItThrough !== true) stopIfCancelled(options.stage, options);
+        if (options.isUninterruptible !== true) stopIfCancelled(options.stage, options);
     }
 }
 

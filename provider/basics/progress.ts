@@ -51,7 +51,7 @@ export async function tellingProgress<T>(
     const stop = repeatedly(logProgress, first);
     const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), NOTICEABLE);
     try {
-        return await action(deadline.heardBy((what) => (seen = what)));
+        return await action(deadline.withListener((what) => (seen = what)));
     } catch (error) {
         throw namingLimit(error, deadline);
     } finally {

@@ -147,7 +147,7 @@ class SharedController {
     }
 
     private async inspect(requests: readonly ControllerRequest[]): Promise<Inspection> {
-        const deadline = Deadline.after(Math.max(...requests.map(({ limit }) => limit))).heardBy((seen) =>
+        const deadline = Deadline.after(Math.max(...requests.map(({ limit }) => limit))).withListener((seen) =>
             requests.forEach((request) => request.deadline.tell(seen)),
         );
         const found = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));

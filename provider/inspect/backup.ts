@@ -2,16 +2,16 @@ import { prefixedLog } from "../basics/log";
 import type { LookInputs } from "../inputs/functions";
 import type { BackupInputs } from "../model/inputs";
 import { backUpToDirectory, describeArchive } from "../stages/membership/backup-archive";
-import { type Asker, throughCluster } from "./way";
+import { type Caller, throughCluster } from "./way";
 
 /** Backs up a cluster into a local directory. Returns a description of the archive, with its path and size. */
 export function backUpCluster(
     inputs: LookInputs,
     backup: BackupInputs & { readonly directory: string },
-    asker: Asker,
+    caller: Caller,
 ): Promise<string> {
-    return throughCluster(inputs, asker, async (cluster, deadline) => {
-        const log = prefixedLog(asker.name, asker.tell);
+    return throughCluster(inputs, caller, async (cluster, deadline) => {
+        const log = prefixedLog(caller.name, caller.tell);
         const operation = { cluster, log, nodeName: cluster.helperFacts.nodeName, inputs: { backup } };
         const moment = { when: "before", change: "backup" } as const;
         return describeArchive(await backUpToDirectory(operation, moment, backup.directory, deadline));

@@ -4,15 +4,15 @@ import { readCluster } from "../cluster/cluster-view";
 import type { ClusterLookInputs } from "../inputs/functions";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock";
 import { type ClusterReport, reportOf } from "./report";
-import { type Asker, throughCluster } from "./way";
+import { type Caller, throughCluster } from "./way";
 
 /**
  * Reports the cluster's current state, and changes nothing. With `inputs.optional`, returns undefined instead of
  * failing if the cluster cannot be read.
  */
-export async function lookAtCluster(inputs: ClusterLookInputs, asker: Asker): Promise<ClusterReport | undefined> {
+export async function lookAtCluster(inputs: ClusterLookInputs, caller: Caller): Promise<ClusterReport | undefined> {
     try {
-        return await throughCluster(inputs, asker, async (cluster, deadline) => {
+        return await throughCluster(inputs, caller, async (cluster, deadline) => {
             const { kube, etcd } = cluster;
             const [facts, leases, { version: etcdVersion }, mke] = await Promise.all([
                 readCluster(cluster, {}, deadline),

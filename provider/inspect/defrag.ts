@@ -20,7 +20,7 @@ import type { LookInputs } from "../inputs/functions";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { locksIn } from "../lock/peek";
 import { DEFRAGMENTING, defragmentMembers, type DefragReport, type MemberAccess } from "../stages/defragment";
-import { type Asker, openHost, throughCluster } from "./way";
+import { type Caller, openHost, throughCluster } from "./way";
 
 export type { DefragReport };
 
@@ -35,9 +35,9 @@ const LEASE_MARGIN_SECONDS = 120;
 const CONNECT_SECONDS = 20;
 
 /** `seconds`: the time limit for each member. */
-export function defragCluster(inputs: LookInputs, seconds: number, asker: Asker): Promise<DefragReport> {
-    const log = prefixedLog(asker.name, asker.tell);
-    return throughCluster(inputs, { ...asker, changes: true }, async (cluster) => {
+export function defragCluster(inputs: LookInputs, seconds: number, caller: Caller): Promise<DefragReport> {
+    const log = prefixedLog(caller.name, caller.tell);
+    return throughCluster(inputs, { ...caller, changes: true }, async (cluster) => {
         const { kube, etcd, helperFacts } = cluster;
         const run = async (isFull: boolean, proceed: () => Promise<void>): Promise<DefragReport> => {
             const access = await connectMembers(inputs, cluster, log);

@@ -11,7 +11,7 @@ import type { DryRun } from "../operations/dry-run";
 import { type Owner, ownerIn } from "./report";
 
 /** What an operation would do now: its steps, or why it would be refused. */
-export type Foresight =
+export type DryRunResult =
     | {
           /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`, `finish`, `remove`, `end-cluster`, `nothing`. */
           readonly does: string;
@@ -64,9 +64,9 @@ export interface HostReport {
     readonly drift?: readonly string[];
     /** Conditions that will make operations fail. They do not affect `state`. Absent if there are none. */
     readonly warnings?: readonly string[];
-    readonly create?: Foresight;
-    readonly update?: Foresight;
-    readonly delete?: Foresight;
+    readonly create?: DryRunResult;
+    readonly update?: DryRunResult;
+    readonly delete?: DryRunResult;
 }
 
 type Described = Pick<HostReport, "name" | "host" | "role">;
@@ -99,7 +99,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
     };
 }
 
-function stateAfter(next: Foresight, drift: readonly string[]): HostState {
+function stateAfter(next: DryRunResult, drift: readonly string[]): HostState {
     if ("refused" in next) return "refused";
     const isUpToDate = next.does === "adopt" || next.does === "nothing";
     return isUpToDate && drift.length === 0 ? "as-described" : "drift";
@@ -120,7 +120,7 @@ function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" |
 }
 
 function foresightsOf({ create, known, stepsOf }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
-    const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): Foresight => ({
+    const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): DryRunResult => ({
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
         steps: stepsOf(plan),
         notes: plan.notes,
@@ -132,15 +132,15 @@ function foresightsOf({ create, known, stepsOf }: DryRun): Required<Pick<HostRep
     };
 }
 
-const NO_NODE: Foresight = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
+const NO_NODE: DryRunResult = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
 type Known = NonNullable<DryRun["known"]>;
 
 function describeUpdate(
     plan: Known["update"],
-    describeAdd: (plan: Exclude<DryRun["create"], Refusal>) => Foresight,
+    describeAdd: (plan: Exclude<DryRun["create"], Refusal>) => DryRunResult,
     stepsOf: DryRun["stepsOf"],
-): Foresight {
+): DryRunResult {
     switch (plan.kind) {
         case "refuse":
             return refusal(plan);
@@ -173,7 +173,7 @@ function describeUpdate(
     }
 }
 
-function describeRemoval(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): Foresight {
+function describeRemoval(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): DryRunResult {
     switch (plan.kind) {
         case "refuse":
             return refusal(plan);
@@ -190,6 +190,6 @@ function describeRemoval(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): For
     }
 }
 
-export function refusal({ what, evidence, advice, topic }: Refusal): Foresight {
+export function refusal({ what, evidence, advice, topic }: Refusal): DryRunResult {
     return { refused: what, evidence, ...defined({ advice, topic }) };
 }

@@ -10,7 +10,7 @@ import { shareAddress, withPort } from "../model/addresses";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/functions";
 import { credentialsFor } from "./credentials";
-import { type Asker, throughCluster } from "./way";
+import { type Caller, throughCluster } from "./way";
 
 /**
  * Returns a kubeconfig, which is secret and stable between runs. With `onlyLook`, nothing is written, and the result is
@@ -18,13 +18,13 @@ import { type Asker, throughCluster } from "./way";
  */
 export function kubeconfigOf(
     inputs: KubeconfigInputs,
-    asker: Asker & { readonly onlyLook: boolean; readonly warn?: (line: string) => void },
+    caller: Caller & { readonly onlyLook: boolean; readonly warn?: (line: string) => void },
 ): Promise<string | undefined> {
-    return throughCluster(inputs, asker, async (cluster, deadline) => {
-        const credentials = await credentialsFor(cluster, inputs, { onlyLook: asker.onlyLook, deadline });
+    return throughCluster(inputs, caller, async (cluster, deadline) => {
+        const credentials = await credentialsFor(cluster, inputs, { onlyLook: caller.onlyLook, deadline });
         if (credentials === undefined) return undefined;
         const { server, warning } = await chooseServer(cluster, inputs, deadline);
-        if (warning !== undefined) prefixedLog(asker.name, asker.warn ?? asker.tell).line(warning, "quiet");
+        if (warning !== undefined) prefixedLog(caller.name, caller.warn ?? caller.tell).line(warning, "quiet");
         return kubeconfigText({
             ...credentials,
             server,

@@ -5,7 +5,7 @@ import type { Inspection } from "./inspection";
 import type { ClusterReport, MemberReport } from "./report";
 
 /** A node that a runbook section may refer to. Fields that could not be determined are absent. */
-export interface MeantNode {
+export interface TargetNode {
     /** The name of its Node, or else of its resource. */
     readonly name?: string;
     /** The address as given in the hosts file. */
@@ -20,15 +20,15 @@ export interface MeantNode {
  * Values from this cluster for the placeholders in a runbook section's commands. If there are several candidates, the
  * user must choose.
  */
-export interface Meant {
+export interface TopicTargets {
     /** The nodes that have the problem that the section describes; all nodes if none has it. */
-    readonly nodes: readonly MeantNode[];
+    readonly nodes: readonly TargetNode[];
     /** Names of worker Nodes. */
     readonly workers: readonly string[];
     /** Addresses of all controllers. */
     readonly controllers: readonly string[];
     /** Healthy controllers to run commands on, starting with the one that the inspection used. */
-    readonly helpers: readonly MeantNode[];
+    readonly helpers: readonly TargetNode[];
     /** Names of the lock Leases that are held, including those left by a killed run. */
     readonly locks: readonly string[];
 }
@@ -37,7 +37,7 @@ export interface Meant {
  * Finds the values for the runbook section `topic`. `node` is the user's choice of node: a name, an address or a member
  * ID.
  */
-export function meantBy(topic: Topic, inspection: Inspection, node?: string): Meant {
+export function targetsOfTopic(topic: Topic, inspection: Inspection, node?: string): TopicTargets {
     const clusters = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [] : [cluster]));
     const all = allNodes(inspection, clusters);
     const found =
@@ -56,7 +56,7 @@ export function meantBy(topic: Topic, inspection: Inspection, node?: string): Me
     };
 }
 
-function allNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): MeantNode[] {
+function allNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
     const nodes = hosts.map((host) => nodeOf(host, clusters));
     const known = nodes.map(({ memberId }) => memberId);
     const others = clusters.flatMap(({ members, ghosts }) => [...members, ...ghosts]).map(nodeOfMember);
@@ -64,7 +64,7 @@ function allNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): Me
 }
 
 /** The nodes on which the inspection found the problem `topic`. */
-function nodesWith(topic: Topic, { hosts }: Inspection, clusters: readonly ClusterReport[]): MeantNode[] {
+function nodesWith(topic: Topic, { hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
     const ghosts = clusters.flatMap((cluster) => cluster.ghosts);
     if (topic === "ghost-member") return ghosts.map(nodeOfMember);
     if (topic === "unhealthy-bystander") {
@@ -78,16 +78,16 @@ function isRefusedFor(topic: Topic, { create, update, delete: removal }: HostRep
     return [create, update, removal].some((one) => one !== undefined && "refused" in one && one.topic === topic);
 }
 
-function nodeOf({ name, nodeName = name, host, memberId }: HostReport, clusters: readonly ClusterReport[]): MeantNode {
+function nodeOf({ name, nodeName = name, host, memberId }: HostReport, clusters: readonly ClusterReport[]): TargetNode {
     const member = clusters.flatMap(({ members }) => members).find(({ id }) => id === memberId);
     return { name: nodeName, host, address: member?.addresses[0] ?? host, ...defined({ memberId }) };
 }
 
-function nodeOfMember({ name, addresses: [address], id }: MemberReport): MeantNode {
+function nodeOfMember({ name, addresses: [address], id }: MemberReport): TargetNode {
     return { ...(name !== "" && { name }), ...defined({ address }), memberId: id };
 }
 
-function helpersIn({ members, seenThrough }: ClusterReport): MeantNode[] {
+function helpersIn({ members, seenThrough }: ClusterReport): TargetNode[] {
     const healthy = members.filter(({ healthy }) => healthy);
     const asked = healthy.filter(({ addresses }) => addresses.includes(seenThrough));
     return [...asked, ...healthy.filter((one) => !asked.includes(one))].map(nodeOfMember);

@@ -13,14 +13,14 @@ import type { ClusterReport, MemberReport, NodeReport, Owner } from "../model/re
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../model/report";
 
 /** Data for the report that `ClusterFacts` does not include. */
-export interface Besides {
+export interface ExtraFacts {
     readonly leases: readonly LeaseObject[];
     readonly etcdVersion: string;
     readonly mkeVersion: string | undefined;
 }
 
 /** Converts the cluster's facts into the serialisable report that users see. */
-export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersion }: Besides): ClusterReport {
+export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersion }: ExtraFacts): ClusterReport {
     const { helper, members, nodes, now } = cluster;
     const isGhost = (member: Member): boolean => whyGhost(member, cluster) !== undefined;
     const describe = (member: Member): MemberReport => memberOf(member, cluster);

@@ -8,7 +8,7 @@ import { type ClusterConnection, connectCluster } from "../cluster/helper";
 import type { LookInputs } from "../inputs/functions";
 
 /** Options of the caller. `name` prefixes its log lines, and `tell` receives them (default: standard output). */
-export interface Asker {
+export interface Caller {
     readonly name: string;
     readonly tell?: (line: string) => void;
     /**
@@ -34,7 +34,7 @@ let runningActions = 0;
  */
 export async function throughCluster<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: LookInputs,
-    { name, tell, patient = false, changes = false }: Asker,
+    { name, tell, patient = false, changes = false }: Caller,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
     const log = prefixedLog(name, tell);

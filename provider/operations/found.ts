@@ -100,7 +100,7 @@ function knownReady(operation: HostOperation): FoundOutputs {
 }
 
 /** Outputs of an interrupted join: enough to resume it or to roll it back. */
-export function foundHalfMade(operation: HostOperation): FoundOutputs {
+export function outputsOfPartialJoin(operation: HostOperation): FoundOutputs {
     const { memberId } = operation.progress;
     return {
         ...identity(operation),
@@ -124,12 +124,12 @@ function identity(operation: HostOperation): Omit<FoundOutputs, "status" | "stat
         peerAddress,
         directories: operation.directories,
         machineId: hostFacts.machineId,
-        hostKey: keyToKnow(inputs, hostFacts.hostKey),
+        hostKey: hostKeyToPin(inputs, hostFacts.hostKey),
     };
 }
 
 /** The SSH host key to pin in the state: the key in the inputs, or else the key that the host presented (`shown`). */
-export function keyToKnow({ connection, host }: NodeInputs, shown: string | undefined): string | undefined {
+export function hostKeyToPin({ connection, host }: NodeInputs, shown: string | undefined): string | undefined {
     const { hostKey } = connection;
     if (hostKey === ANY_KEY) return undefined;
     return hostKey === undefined ? shown : parseHostKey(hostKey, host).fingerprint;

@@ -6,7 +6,7 @@ import { followRename } from "../stages/checks/new-host";
 import type { CopyPlan } from "../stages/files/copy-files";
 import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
-import { giveEnvironment } from "../stages/service/environment";
+import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { waitForVoter } from "../stages/membership/join-etcd";
 import { markJoined } from "../stages/node/mark-node";
@@ -22,7 +22,7 @@ import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { checkBeforeJoin } from "./before-join";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
-import { giveOwners, syncConfiguration } from "../stages/files/sync-configuration";
+import { setFileOwners, syncConfiguration } from "../stages/files/sync-configuration";
 import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
@@ -58,11 +58,11 @@ export const addController = pipeline(
             stageBinary,
             labelSelinux,
             writeConfiguration,
-            giveEnvironment,
+            writeInitialEnvironment,
             stretchLock,
             around(withJoinToken, [
                 installService,
-                step(giveOwners, files),
+                step(setFileOwners, files),
                 upgrade && step(permitMixedVersions, upgrade.to),
                 step(proveJoinable, "starting k0s"),
                 startService,

@@ -1,7 +1,7 @@
 import { followRename } from "../stages/checks/new-host";
 import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
-import { giveEnvironment } from "../stages/service/environment";
+import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { markJoined } from "../stages/node/mark-node";
 import { proveLock } from "../stages/prove-lock";
@@ -29,7 +29,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     syncRegistry,
     stageBinary,
     labelSelinux,
-    giveEnvironment,
+    writeInitialEnvironment,
     around(withJoinToken, [installService, startService, seeNodeJoin, proveLock, uncordonNode]),
     finishJoin,
 ]);

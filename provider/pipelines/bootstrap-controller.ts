@@ -3,10 +3,10 @@ import { followRename } from "../stages/checks/new-host";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, dropFiles, putFiles } from "../stages/files/program-files";
 import { stageFirstBinary } from "../stages/files/stage-binary";
-import { giveOwners } from "../stages/files/sync-configuration";
+import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
-import { giveEnvironment, writeEnvironment } from "../stages/service/environment";
+import { writeInitialEnvironment, writeEnvironment } from "../stages/service/environment";
 import {
     type Founder,
     installFirstService,
@@ -45,10 +45,10 @@ export const bootstrapController = pipeline(
                 step(stageFirstBinary, version),
                 labelSelinux,
                 writeConfiguration,
-                hostFacts.environment === undefined ? giveEnvironment : writeEnvironment,
+                hostFacts.environment === undefined ? writeInitialEnvironment : writeEnvironment,
                 confirm,
                 installFirstService,
-                step(giveOwners, { files: [], directories: [], orphans: [] }),
+                step(setFileOwners, { files: [], directories: [], orphans: [] }),
                 startService,
                 onStarted,
             ],

@@ -13,7 +13,7 @@ import { returnAfterFailure } from "./return-to-service";
 
 /** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
 export function whileUnavailable(operation: Operation, run: () => Promise<void>): Promise<void> {
-    return operation.whileAway(run);
+    return operation.withPoolSlot(run);
 }
 
 export interface DrainOptions {

@@ -3,7 +3,7 @@ import type { ProbedNode } from "../decide/plans/plan-restore";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { stageFirstBinary } from "../stages/files/stage-binary";
-import { giveOwners } from "../stages/files/sync-configuration";
+import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
 import { type Machine, runsWorkloads } from "../stages/operation";
@@ -24,7 +24,7 @@ import { recordLostHosts } from "../stages/restore/record-lost";
 import { verifyWorkerPods } from "../stages/restore/pods";
 import type { Restoration } from "../stages/restore/restoration";
 import { deleteWorkerNode, redirectWorker, stageRevert } from "../stages/restore/workers";
-import { giveEnvironment } from "../stages/service/environment";
+import { writeInitialEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { around, concurrently, on, pipeline, step, type Steps } from "./pipeline";
@@ -59,9 +59,9 @@ export const restoreController = pipeline((restoration: Restoration) => [
     restoration.plan.progress === "none" && unpackBackup,
     putArchivedFiles,
     labelSelinux,
-    giveEnvironment,
+    writeInitialEnvironment,
     step(installRestored, false),
-    step(giveOwners, { files: [], directories: [], orphans: [] }),
+    step(setFileOwners, { files: [], directories: [], orphans: [] }),
     ownArchivedFiles,
     startService,
     readSecrets,

@@ -10,7 +10,7 @@ import { counted } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { commandOutput, withoutSecrets } from "../model/secrets";
 import type { Installation, Machine } from "./operation";
-import { type Limit, milestone, onlyWhere, stage } from "./stage";
+import { type Limit, milestone, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
@@ -30,7 +30,7 @@ const STORED_HOOK_ADVICE =
 const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 
 /** Runs before the first change of a join. */
-export const runBeforeAdd = onlyWhere(
+export const runBeforeAdd = onlyIf(
     ifConfigured("beforeAdd"),
     milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "beforeAdd", [unchanged(operation.begunBefore), RERUN_ADVICE], deadline),
@@ -38,7 +38,7 @@ export const runBeforeAdd = onlyWhere(
 );
 
 /** Runs before the join is marked complete, so the next run repeats a failed hook. */
-export const runAfterAdd = onlyWhere(
+export const runAfterAdd = onlyIf(
     ifConfigured("afterAdd"),
     milestone("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
         run(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
@@ -46,7 +46,7 @@ export const runAfterAdd = onlyWhere(
 );
 
 /** Runs before the first change of a removal. `begunBefore`: an earlier attempt was interrupted. */
-export const runBeforeRemove = onlyWhere(
+export const runBeforeRemove = onlyIf(
     ifConfigured("beforeRemove"),
     stage(
         "running beforeRemove",
@@ -57,7 +57,7 @@ export const runBeforeRemove = onlyWhere(
 );
 
 /** Runs before the host's ownership record is deleted, so the next run repeats a failed hook. */
-export const runAfterRemove = onlyWhere(
+export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
     milestone("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
         run(machine, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
@@ -65,7 +65,7 @@ export const runAfterRemove = onlyWhere(
 );
 
 /** Runs when the rollout reaches this node, before its backup and drain. */
-export const runBeforeUpgrade = onlyWhere(
+export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
     milestone("running beforeUpgrade", limit, (machine: Machine, deadline: Deadline) =>
         run(machine, "beforeUpgrade", `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`, deadline),
@@ -73,14 +73,14 @@ export const runBeforeUpgrade = onlyWhere(
 );
 
 /** Runs while the upgrade is still recorded, so a failure holds the other nodes back and the next run repeats the hook. */
-export const runAfterUpgrade = onlyWhere(
+export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
     milestone("running afterUpgrade", limit, (machine: Machine, deadline: Deadline) =>
         run(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
     ),
 );
 
-export const runBeforeStop = onlyWhere(
+export const runBeforeStop = onlyIf(
     (machine: Machine) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
     milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>
         run(
@@ -92,13 +92,13 @@ export const runBeforeStop = onlyWhere(
     ),
 );
 
-export const runAfterStart = onlyWhere(
+export const runAfterStart = onlyIf(
     ifConfigured("afterStart"),
     milestone(
         "running afterStart",
         limit,
         (machine: Machine, deadline: Deadline) => run(machine, "afterStart", RERUN_ADVICE, deadline),
-        { belongsTogether: true },
+        { startsWithoutEngine: true },
     ),
 );
 

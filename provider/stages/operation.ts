@@ -48,7 +48,7 @@ export interface Operation {
     /** Refuses if the run was cancelled during the checks. Call only before the node's first change. */
     readonly requireGoAhead?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
-    readonly whileAway: <T>(action: () => Promise<T>) => Promise<T>;
+    readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
     readonly departures: () => Departures;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;

@@ -44,7 +44,7 @@ export const withdrawRemoval = stage(
         await held.withdraw();
         progress.isBackInService = true;
     },
-    { belongsTogether: true },
+    { startsWithoutEngine: true },
 );
 
 /** The k0s settings are recorded only on the host, not in the lock's Lease, because they may contain secrets. */

@@ -87,7 +87,7 @@ type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Ar
 
 interface StageOptions {
     /** The stage completes or rolls back the one before it, so it starts even if the engine has exited (safety.md 18). */
-    readonly belongsTogether?: boolean;
+    readonly startsWithoutEngine?: boolean;
     /** The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a failing webhook. */
     readonly retriesApi?: boolean;
 }
@@ -105,10 +105,10 @@ function stagesAt(level: LogLevel) {
         name: string,
         limit: Limit,
         body: (operation: On, ...rest: Rest) => Promise<E>,
-        { belongsTogether = false, retriesApi = false }: StageOptions = {},
+        { startsWithoutEngine = false, retriesApi = false }: StageOptions = {},
     ): Action<On, Given<Rest>, ValueOf<E>> => {
         const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
-            if (!belongsTogether) await requireEngine(name);
+            if (!startsWithoutEngine) await requireEngine(name);
             const end = await logged(
                 operation.log,
                 { name, level },
@@ -182,7 +182,7 @@ function outcomeOf(end: End): Outcome {
 }
 
 /** Runs the stage only if the condition holds. Otherwise it is skipped without a log line. */
-export function onlyWhere<On, Args extends readonly unknown[]>(
+export function onlyIf<On, Args extends readonly unknown[]>(
     condition: (operation: On, ...args: Args) => boolean,
     run: Action<On, Args>,
 ): Action<On, Args> {

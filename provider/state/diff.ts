@@ -9,7 +9,7 @@ import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type Effect, NODE_FIELDS } from "../inputs/schema";
-import { withTodaysDefaults, withTodaysOwner } from "./earlier-defaults";
+import { withCurrentDefaults, withTodaysOwner } from "./earlier-defaults";
 import { isLater, migrated, migratedOutputs, schemaVersionOf } from "./migrations";
 import { type Bag, bagOf, holdsUnknown, isBag, textOf, UNKNOWN } from "../model/bag";
 import { inputsOf, rowOf } from "./outputs";
@@ -101,7 +101,7 @@ function comparisonOf(stored: Bag, given: Bag): Comparison {
     const inputs = migrated(given, schemaVersionOf(stored));
     const news: Bag = { ...inputs, ...completeInputs(kindOf(inputs["role"]), inputs) };
     const before = { ...inputsOf(olds), owner: withTodaysOwner(olds, news) };
-    return { olds, before: withTodaysDefaults(before, news), news };
+    return { olds, before: withCurrentDefaults(before, news), news };
 }
 
 function changesBetween({ olds, before, news }: Comparison): string[] {

@@ -22,7 +22,7 @@ const CHANGED_DEFAULTS = [
  * Replaces an old default in the stored inputs with the current default, if the program has the current one. As a side
  * effect, an explicit change of `timeouts.api` from 180 to 600 shows no diff, and is stored with the next other change.
  */
-export function withTodaysDefaults(stored: Bag, program: Bag): Bag {
+export function withCurrentDefaults(stored: Bag, program: Bag): Bag {
     return CHANGED_DEFAULTS.reduce((inputs, { input, field, earlier, today }) => {
         const [before, after] = [inputs[input], program[input]];
         if (!isBag(before) || !isBag(after) || after[field] !== today || !earlier.includes(before[field]))

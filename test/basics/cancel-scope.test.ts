@@ -37,7 +37,7 @@ describe("Ctrl-C within an operation", () => {
 
     it("does not abort an operation that is underway, or a wait that must finish", async () => {
         assert.equal(await afterCtrlC(twoPolls, true), "finished");
-        assert.equal(await afterCtrlC(() => twoPolls({ seesItThrough: true })), "finished");
+        assert.equal(await afterCtrlC(() => twoPolls({ isUninterruptible: true })), "finished");
     });
 
     it("prevents the first change", async () => {

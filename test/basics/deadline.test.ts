@@ -89,7 +89,7 @@ describe("waiting for a state", () => {
 
     it("keeps it also where looks fail for long, and says how they fail", async () => {
         const told: string[] = [];
-        const deadline = Deadline.after(50).heardBy((seen) => told.push(seen));
+        const deadline = Deadline.after(50).withListener((seen) => told.push(seen));
         const look = looks({ seen: "a learner" }, refused);
         await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 1, maxInterval: 1, look }), {
             message: "waiting: gave up waiting; last seen: a learner; then a check failed: asking: connection refused",

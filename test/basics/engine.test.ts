@@ -101,7 +101,7 @@ describe("a provider process", () => {
             return looks < 3 ? { seen: "still a member" } : { done: "left" };
         };
         const wait = { stage: "leaving etcd", deadline: Deadline.afterSeconds(60), interval: 1, look };
-        assert.equal(await waitFor({ ...wait, seesItThrough: true }), "left");
+        assert.equal(await waitFor({ ...wait, isUninterruptible: true }), "left");
     });
 
     it("neither waits for nor takes a lock after its engine has exited", async () => {

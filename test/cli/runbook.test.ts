@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
 import { filledIn, sectionOn } from "../../cli/runbook";
-import type { Meant } from "../../provider/inspect/meant";
+import type { TopicTargets } from "../../provider/inspect/meant";
 import { TOPICS } from "../../provider/basics/topics";
 
 const C9 = { name: "c9", host: "nine.example", address: "10.1.0.9", memberId: "ff" };
-const MEANT: Meant = {
+const MEANT: TopicTargets = {
     nodes: [C9],
     workers: ["w7"],
     controllers: ["10.1.0.7", "10.1.0.8", "10.1.0.9"],

@@ -77,8 +77,8 @@ describe("a kubeconfig of a cluster", () => {
             sim.world.network.names.set(host, [sim.find("c1").address]);
             const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
             let warning = "";
-            const asker = { name: "test", tell: () => undefined, warn: (line: string) => void (warning = line) };
-            const text = await kubeconfigOf(kubeconfigInputs(given), { ...asker, onlyLook: true });
+            const caller = { name: "test", tell: () => undefined, warn: (line: string) => void (warning = line) };
+            const text = await kubeconfigOf(kubeconfigInputs(given), { ...caller, onlyLook: true });
             return [serverIn(text), /does not name c1\.test.*tlsServerName/.test(warning) || warning];
         };
         assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);

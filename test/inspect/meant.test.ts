@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { ClusterReport, MemberReport } from "../../provider/inspect";
 import type { HostReport } from "../../provider/inspect/host-report";
-import { type Meant, meantBy } from "../../provider/inspect/meant";
+import { type TopicTargets, targetsOfTopic } from "../../provider/inspect/meant";
 import type { Topic } from "../../provider/basics/topics";
 
 const member = (name: string, id: string, healthy = true): MemberReport => ({
@@ -36,8 +36,9 @@ const HOSTS = [
 ];
 
 describe("what a section of the runbook speaks of", () => {
-    const meant = (topic: Topic, node?: string): Meant => meantBy(topic, { hosts: HOSTS, clusters: [CLUSTER] }, node);
-    const names = ({ nodes }: Meant): unknown[] => nodes.map(({ name, memberId }) => name ?? memberId);
+    const meant = (topic: Topic, node?: string): TopicTargets =>
+        targetsOfTopic(topic, { hosts: HOSTS, clusters: [CLUSTER] }, node);
+    const names = ({ nodes }: TopicTargets): unknown[] => nodes.map(({ name, memberId }) => name ?? memberId);
 
     for (const [topic, expected] of [
         ["ghost-member", ["9"]],
@@ -62,7 +63,7 @@ describe("what a section of the runbook speaks of", () => {
 
     it("has only healthy controllers to help, first the one that was asked", () => {
         const { helpers, controllers, workers, locks } = meant("other-owner");
-        assert.deepEqual(names({ nodes: helpers } as unknown as Meant), ["c2", "c1"]);
+        assert.deepEqual(names({ nodes: helpers } as unknown as TopicTargets), ["c2", "c1"]);
         assert.deepEqual(controllers, ["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
         assert.deepEqual([workers, locks], [["w2", "w3"], ["pulumi-mke-node-w1"]]);
         assert.deepEqual(meant("ghost-member").workers, ["w1", "w2", "w3"]);

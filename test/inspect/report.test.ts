@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { LeaseObject } from "../../provider/adapters/kube";
-import { type Besides, reportOf } from "../../provider/inspect/report";
+import { type ExtraFacts, reportOf } from "../../provider/inspect/report";
 import type { ClusterFacts } from "../../provider/model/cluster";
 import type { OperationRecord } from "../../provider/model/host";
 import { cluster, CLUSTER_ID, member, memberId, node, NOW, OWNER } from "../decide/build";
 
-const BESIDES: Besides = { leases: [], etcdVersion: "3.6.14", mkeVersion: undefined };
+const BESIDES: ExtraFacts = { leases: [], etcdVersion: "3.6.14", mkeVersion: undefined };
 const STACK = "organization/project/dev";
 
 const RECORD: OperationRecord = { id: "1", kind: "add", owner: OWNER, target: "10.0.0.3", baseline: [] };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Run } from "../../provider/run/run";
-import { foundHalfMade, foundIn, foundReady } from "../../provider/operations/found";
+import { outputsOfPartialJoin, foundIn, foundReady } from "../../provider/operations/found";
 import { inputsOf, outputsOf } from "../../provider/state/outputs";
 import { address, BINARY, CA, cluster, CLUSTER_ID, controllerHost, node, TOKEN, workerHost } from "../decide/build";
 import { scene } from "../world/support/fake-operation";
@@ -71,7 +71,7 @@ describe("the outputs of a node that is ready", () => {
 describe("the outputs of a node that is half made", () => {
     it("are enough to find it again, and are made without asking anybody", () => {
         const { operation, calls } = scene();
-        assert.deepEqual(foundHalfMade(operation), {
+        assert.deepEqual(outputsOfPartialJoin(operation), {
             ...common,
             nodeName: "c3",
             status: "joining",
@@ -82,7 +82,7 @@ describe("the outputs of a node that is half made", () => {
             hostKey: undefined,
         });
         operation.progress.memberId = 0xf03n;
-        assert.equal(foundHalfMade(operation).memberId, "f03");
+        assert.equal(outputsOfPartialJoin(operation).memberId, "f03");
         assert.deepEqual(calls, []);
     });
 });

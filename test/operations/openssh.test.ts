@@ -65,8 +65,8 @@ describe("a node with connection.openSsh", () => {
             assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
             assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
             const server = async (): Promise<string | undefined> => {
-                const asker = { name: "test", tell: () => undefined, onlyLook: true };
-                return /server: (.*)/.exec((await kubeconfigOf(kubeconfigInputs({ cluster }), asker)) ?? "")?.[1];
+                const caller = { name: "test", tell: () => undefined, onlyLook: true };
+                return /server: (.*)/.exec((await kubeconfigOf(kubeconfigInputs({ cluster }), caller)) ?? "")?.[1];
             };
             assert.equal(await server(), "https://127.0.0.1:6443");
             lookup.mock.mockImplementation(() => Promise.resolve({ address: "10.77.0.11", family: 4 }) as never);

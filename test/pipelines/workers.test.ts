@@ -226,16 +226,16 @@ describe("removing a worker", () => {
     it("has its turn to be away from before its first change until its Node is gone", async () => {
         const world = workerScene();
         const during: string[] = [];
-        const whileAway: Operation["whileAway"] = async (action) => {
+        const withPoolSlot: Operation["withPoolSlot"] = async (action) => {
             const result = await action();
             during.push(...world.calls);
             return result;
         };
-        await remove({ ...world, operation: { ...world.operation, whileAway } });
+        await remove({ ...world, operation: { ...world.operation, withPoolSlot } });
         assert.deepEqual(during.slice(-2), ["kube deleteNode w1 uid-node-w1", "kube node w1"]);
         assert.ok(during.includes("lock record remove"));
         during.length = 0;
-        await remove({ ...world, operation: { ...world.operation, whileAway } }, { node: undefined });
+        await remove({ ...world, operation: { ...world.operation, withPoolSlot } }, { node: undefined });
         assert.deepEqual(during, []);
     });
 

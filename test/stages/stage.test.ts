@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import type { Deadline } from "../../provider/basics/deadline";
-import { answer, nothingToDo, onlyWhere, stage } from "../../provider/stages/stage";
+import { answer, nothingToDo, onlyIf, stage } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 
 describe("a stage", () => {
@@ -54,7 +54,7 @@ describe("a stage", () => {
     });
 
     it("is skipped silently if its condition is false", async () => {
-        const even = onlyWhere(
+        const even = onlyIf(
             (_: On, number: number) => number % 2 === 0,
             stage("counting", 1, async (_: On, number: number) => String(number)),
         );

@@ -113,7 +113,7 @@ export class SharedConnections {
         const { host, login, open, slot } = this.access;
         const leave = await slot.enter(deadline, () => this.gaveUp(deadline));
         try {
-            const heard = deadline.heardBy((failure) => {
+            const heard = deadline.withListener((failure) => {
                 this.lastFailure = failure;
                 deadline.tell(failure);
             });

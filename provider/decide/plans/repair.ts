@@ -8,7 +8,7 @@ import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 import { differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
-import { isWobble } from "../state/cluster-health";
+import { isBrieflyNotReady } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { isOtherMachine, markerOf } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
@@ -166,7 +166,7 @@ function serviceDrift(host: HostFacts): string {
 
 function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): string[] {
     const node = nodeOf(host, cluster, nodeName);
-    if (node === undefined || isWobble(node, cluster.now)) return [];
+    if (node === undefined || isBrieflyNotReady(node, cluster.now)) return [];
     return waitFor === "registered" && awaitsNetwork(node) ? [] : [describeNotReady(node)];
 }
 

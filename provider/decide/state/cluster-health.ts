@@ -132,7 +132,7 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
     const peers = [...members.flatMap(({ peerHosts }) => peerHosts), ...controlNodes.flatMap((one) => one.addresses)];
     const isWorker = ({ addresses }: NodeObject): boolean => !shareAddress(addresses, peers);
     const isTransient = (node: NodeObject): boolean =>
-        isWobble(node, now) ||
+        isBrieflyNotReady(node, now) ||
         exempt.undecided?.includes(node.name) === true ||
         // It may be the controller that is being removed: the lock names it only after the backup.
         (exempt.controlPlaneMoves === true && !isWorker(node));
@@ -193,7 +193,7 @@ function leftBehind({ name }: NodeObject): string {
 }
 
 /** True if the Node became NotReady too recently to count as unhealthy. `now` is the API server's time. */
-export function isWobble({ readySince }: Pick<NodeObject, "readySince">, now: number): boolean {
+export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">, now: number): boolean {
     return readySince > 0 && now - readySince < WOBBLE_MS;
 }
 

@@ -15,7 +15,7 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { cleanFolders, forgetMachine, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
-import { keyToKnow } from "../found";
+import { hostKeyToPin } from "../found";
 import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reconcile/target";
 import { probe, survey } from "./survey";
 
@@ -61,7 +61,7 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
         },
         commandDeadline(),
     );
-    return { id, hostKey: keyToKnow(inputs, host.hostKey) };
+    return { id, hostKey: hostKeyToPin(inputs, host.hostKey) };
 }
 
 /** Removes an unspent ticket from its host. An unreachable host is skipped: its copy is useless without the one in the state. */

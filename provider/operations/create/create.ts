@@ -11,7 +11,7 @@ import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
 import { InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
 import { bootstrapWith } from "../bootstrap/first-controller";
-import { foundHalfMade } from "../found";
+import { outputsOfPartialJoin } from "../found";
 import { newNode, type Node } from "../reconcile/session";
 import { reportVersion } from "../update/in-rollout";
 import { retireOldControllers } from "../upgrade/retire-controllers";
@@ -44,7 +44,7 @@ async function add(node: NewNode, given: GivenInputs, prefetch: Prefetch): Promi
     run.remember(node.state);
     const failed = (operation: HostOperation, error: unknown): unknown => {
         if (!operation.progress.hostChanged) return error;
-        const outs = outputsOf(given, foundHalfMade(operation));
+        const outs = outputsOf(given, outputsOfPartialJoin(operation));
         return new InitFailure({ id: idOf(operation), inputs: withLogins(given), outs, error });
     };
     return joinOverlapping(node, { failed, prefetch }).catch((error: unknown) => {

@@ -27,7 +27,7 @@ import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
-import { finishOperation, foundHalfMade } from "../found";
+import { finishOperation, outputsOfPartialJoin } from "../found";
 import { replan } from "../reconcile/loop";
 import { controllersOf, hostOperationOf, type PoolRound } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
@@ -198,7 +198,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
             operation = hostOperationOf(replanned, { isRepair });
             await runPipeline(operation, replanned.plan);
         }
-        if (lockState.isYielded) return { id: idOf(operation), found: foundHalfMade(operation) };
+        if (lockState.isYielded) return { id: idOf(operation), found: outputsOfPartialJoin(operation) };
         const found = await finishOperation(operation, run);
         if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
         const unapplied =

@@ -92,7 +92,11 @@ export async function isChanging({ cluster, inputs }: Session): Promise<boolean>
  * looks broken, so a refusal about quorum or stray members is unreliable while that operation holds the lock.
  * `wasChanging` is true if the lock was held just before the facts were gathered.
  */
-export async function leftToLock({ cluster, log }: Session, refusal: Refusal, wasChanging: boolean): Promise<boolean> {
+export async function mayRecheckUnderLock(
+    { cluster, log }: Session,
+    refusal: Refusal,
+    wasChanging: boolean,
+): Promise<boolean> {
     if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.stands === true) return false;
     if (!wasChanging && !(await isHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);

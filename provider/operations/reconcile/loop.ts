@@ -16,7 +16,7 @@ import { type Action, quietSince, untilEnded } from "../../run/in-flight";
 import { connect } from "./connect";
 import { gatherFacts, type LockFacts } from "./facts";
 import { cancellable, requireGoAhead } from "./go-ahead";
-import { isChanging, leftToLock, recordInLock, underLock } from "./locks";
+import { isChanging, mayRecheckUnderLock, recordInLock, underLock } from "./locks";
 import { deadNodeOf, removalOfDead } from "./remove-dead";
 import { type End, Retries, retryAfter } from "./retry-policy";
 import type { DeadNode, Node, Purpose, Session } from "./session";
@@ -95,7 +95,7 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
     if (!isQuiet() && (!isRefusal(plan) || plan.passesWithOthers === true))
         return { again: "others-first", first: () => untilEnded(ahead, log) };
     if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
-    else if (!(await leftToLock(session, plan, wasChanging))) return { refused: plan };
+    else if (!(await mayRecheckUnderLock(session, plan, wasChanging))) return { refused: plan };
 
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;

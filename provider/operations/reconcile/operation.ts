@@ -37,7 +37,7 @@ export interface PoolRound<P = unknown> extends Round<P> {
 }
 
 /** Runs the action while the node holds a slot of its pool, if it has a pool. */
-export function whileAway<T>(
+export function withPoolSlot<T>(
     round: Omit<PoolRound, "plan">,
     action: () => Promise<T>,
     wasChanged = round.session.node.progress.begun,
@@ -70,7 +70,7 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
         takingTurnToDrain: (action) =>
             inSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
         requireGoAhead: () => requireGoAhead(node, begun),
-        whileAway: (action) => whileAway(round, action, begun),
+        withPoolSlot: (action) => withPoolSlot(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
         hostOf: ({ name, machineId }) => {
             const state = run.workerOn(cluster.helperFacts.clusterId, machineId);

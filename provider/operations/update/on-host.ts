@@ -13,7 +13,7 @@ import { FAILED_UPDATE, storingDrift } from "../../state/failed-update";
 import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
 import { type Joined, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
-import { foundHalfMade, foundIn, keyToKnow } from "../found";
+import { outputsOfPartialJoin, foundIn, hostKeyToPin } from "../found";
 import { reconcile } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
@@ -47,7 +47,7 @@ export async function updateOnHost(
     const isJoining = olds.status === "joining";
     const node = newNode(run, isJoining ? run.program.withRoomToReplace(news) : news, olds);
     const failed = (operation: HostOperation, error: unknown): InitFailure =>
-        new InitFailure({ id, inputs: given, outs: outputsOf(given, foundHalfMade(operation)), error });
+        new InitFailure({ id, inputs: given, outs: outputsOf(given, outputsOfPartialJoin(operation)), error });
     // If the node cannot be updated, still save inputs such as `onUnreachable`, because a later delete reads them from
     // the state.
     const abandon = (cause: unknown): undefined => {
@@ -91,7 +91,7 @@ export async function updateOnHost(
 
 /** Stores the inputs without contacting the host or the cluster. */
 export function storeInputs({ olds, given }: UpdateRequest): Updated {
-    const outs = outputsOf(given, { ...foundIn(olds), hostKey: keyToKnow(withLogins(given), olds.hostKey) });
+    const outs = outputsOf(given, { ...foundIn(olds), hostKey: hostKeyToPin(withLogins(given), olds.hostKey) });
     const { lifecycle: _, ...withoutLifecycle } = outs;
     // Do not add `lifecycle` to a controller's outputs. It would imply that these resource options were also recorded
     // in the cluster.

@@ -24,7 +24,7 @@ import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { joinAfterRebuild } from "../create/candidate";
 import { addUnder, awaitFirstBoot, type JoinOptions } from "../create/join";
 import { foundIn } from "../found";
-import { operationOf, type PoolRound, whileAway } from "../reconcile/operation";
+import { operationOf, type PoolRound, withPoolSlot } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
@@ -160,7 +160,7 @@ async function rebuild(
         return removeNode({ ...pooled, plan: plan.removal }, { recordAs: "rebuild" });
     };
     if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ renamed: state }));
-    return whileAway(round, async () => {
+    return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
         return addUnder({ failed, isRepair: true }, { ...round, session: { ...session, state }, hasSlot: true });
     });

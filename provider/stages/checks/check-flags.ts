@@ -3,7 +3,7 @@ import { withoutValues } from "../../adapters/k0s/given-values";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostOperation } from "../operation";
-import { onlyWhere, stage } from "../stage";
+import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking the flags";
@@ -15,7 +15,7 @@ export interface InstalledBinary {
 }
 
 /** Validates `installFlags` with the given k0s binary. Changes nothing on its host. */
-export const checkFlags = onlyWhere(
+export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
         const { kind, inputs, begunBefore } = operation;

@@ -17,7 +17,7 @@ import {
 import { type AddressSample, memberAt, shareAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";
-import { nothingToDo, onlyWhere, type Outcome, stage } from "../stage";
+import { nothingToDo, onlyIf, type Outcome, stage } from "../stage";
 import { commandDeadline } from "../timing";
 
 const CHECKING = "checking the external address";
@@ -64,7 +64,7 @@ export function balancedMember({ kind, cluster, clusterFacts, peerAddress }: Con
 }
 
 /** Refuses the removal of a controller unless the address works without it. Before a stop, which is temporary, it only warns. */
-export const checkExternalAddress = onlyWhere(
+export const checkExternalAddress = onlyIf(
     (operation: Controller, _: Reason) =>
         balancedMember(operation) !== undefined &&
         operation.clusterFacts.members.length > 1 &&

@@ -7,7 +7,7 @@ import type { Member } from "../../model/cluster";
 import { allPassed, CHECK, type NodeHealth, overrideAdvice } from "../../model/health";
 import { expectedOf } from "../node/node-host";
 import type { HostOperation } from "../operation";
-import { milestone, onlyWhere } from "../stage";
+import { milestone, onlyIf } from "../stage";
 import { balancedMember, sample } from "./external-address";
 
 const RETURNING = "waiting for the load balancer";
@@ -26,7 +26,7 @@ export async function measureRotation(operation: HostOperation): Promise<NodeHea
  * Waits until the load balancer routes to the controller again. If it was not in rotation before, the address only has
  * to respond.
  */
-export const waitForRotation = onlyWhere(
+export const waitForRotation = onlyIf(
     (operation: HostOperation) =>
         [CHECK.balanced, CHECK.external].some((check) => check in expectedOf(operation)) &&
         externalServerOf(operation.cluster.config) !== undefined,

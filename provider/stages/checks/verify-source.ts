@@ -4,7 +4,7 @@ import { withPort } from "../../model/addresses";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { hostOf } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
-import { onlyWhere, stage } from "../stage";
+import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
 import { hasOwnSource, putJoinBinary, wrongVersion } from "../files/stage-binary";
@@ -63,7 +63,7 @@ function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: Host
  * locally, because this process fetches it. The host fetches a `downloadUrl` itself, so only its connection is tested. A failure is
  * merely logged, because the host may use a proxy.
  */
-export const verifySource = onlyWhere(
+export const verifySource = onlyIf(
     needsSource,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { ociArtifact, downloadUrl } = operation.inputs.k0s;

@@ -15,7 +15,7 @@ import { minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { type HostOperation, runsWorkloads } from "../operation";
-import { onlyWhere, stage } from "../stage";
+import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const CHECKING = "checking the worker profile";
@@ -37,7 +37,7 @@ function mayLackProfile(operation: HostOperation): boolean {
 }
 
 /** Refuses a join whose kubelet would never start with the cluster's worker ConfigMap for its profile and minor version. */
-export const checkWorkerProfile = onlyWhere(
+export const checkWorkerProfile = onlyIf(
     mayLackProfile,
     stage(CHECKING, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { inputs, log, clusterFacts } = operation;

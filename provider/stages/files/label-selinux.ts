@@ -5,7 +5,7 @@ import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import type { Installation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
-import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
+import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "labelling for SELinux";
@@ -34,7 +34,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
 });
 
 /** Relabels the binaries that k0s unpacked at its first start, which have inherited their directory's label. */
-export const relabelSelinux = onlyWhere(
+export const relabelSelinux = onlyIf(
     canLabel,
     stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Machine, deadline: Deadline) => {
         const { target } = operation;

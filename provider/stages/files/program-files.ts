@@ -12,7 +12,7 @@ import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { Installation } from "../operation";
 import { filesNoted, noteFiles, putOn } from "../record-operation";
-import { milestone, nothingToDo, onlyWhere, stage, withWarning } from "../stage";
+import { milestone, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { directoriesAbove, isOurs } from "./copy-files";
 import { ownedNow, ownedPath, refuseUnknownOwners } from "./owners";
@@ -38,7 +38,7 @@ interface FilesPlan {
 const hasFiles = ({ inputs }: Installation): boolean => Object.keys(inputs.files).length > 0;
 
 /** Refuses, before any change, to overwrite a file that pulumi-mke did not create. */
-export const checkFiles = onlyWhere(
+export const checkFiles = onlyIf(
     hasFiles,
     stage(
         CHECKING,
@@ -50,7 +50,7 @@ export const checkFiles = onlyWhere(
 );
 
 /** Writes missing and changed files. Does not restart k0s, which reads most files only at startup. */
-export const putFiles = onlyWhere(
+export const putFiles = onlyIf(
     hasFiles,
     milestone(
         COPYING,
@@ -82,7 +82,7 @@ export const putFiles = onlyWhere(
 /**
  * Deletes the files that the program no longer lists, if pulumi-mke created them. `before`: the previous `files` input.
  */
-export const dropFiles = onlyWhere(
+export const dropFiles = onlyIf(
     (operation: Installation, before: NodeInputs["files"]) => obsoleteFiles(operation, before).length > 0,
     stage(
         "removing files",
@@ -220,7 +220,7 @@ function upload(
     { file, sum: sha256, isNew, ...path }: FileToWrite,
     deadline: Deadline,
 ): Promise<string> {
-    const heard = deadline.heardBy((seen) => deadline.tell(`${path.path}: ${seen}`));
+    const heard = deadline.withListener((seen) => deadline.tell(`${path.path}: ${seen}`));
     const destination = { ...ownedNow(operation, path), isNew };
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
         operation.target.putFile(destination, content, { size, sha256 }, heard);

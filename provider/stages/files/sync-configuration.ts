@@ -19,7 +19,7 @@ import {
     readOnHelper,
 } from "./copy-files";
 import { filesForK0s, refuseUnknownOwners } from "./owners";
-import { answer, nothingToDo, onlyWhere, stage } from "../stage";
+import { answer, nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS, CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking configuration files";
@@ -105,7 +105,7 @@ export const syncConfiguration = stage(
 );
 
 /** Sets the files' owners once `k0s install` has created its users, so that the API server can read them. */
-export const giveOwners = onlyWhere(
+export const setFileOwners = onlyIf(
     (operation: Installation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
     stage(
         "setting file ownership",

@@ -1,7 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import { runAlone, runCommands } from "../hooks";
 import type { Machine } from "../operation";
-import { type Limit, milestone, onlyWhere, stage } from "../stage";
+import { type Limit, milestone, onlyIf, stage } from "../stage";
 
 const RUNNING = "running the maintenance commands";
 const WAITING = "waiting for earlier commands";
@@ -12,13 +12,13 @@ type List = "commands" | "verify";
 const limit: Limit = ({ maintenance }) => maintenance.timeout;
 const has = (list: List) => (machine: Machine) => commandsOf(machine, list).length > 0;
 
-export const runMaintenanceCommands = onlyWhere(
+export const runMaintenanceCommands = onlyIf(
     has("commands"),
     milestone(RUNNING, limit, (machine: Machine, deadline: Deadline) => run(machine, "commands", RUNNING, deadline)),
 );
 
 /** Runs before the maintenance is marked complete, so that a failure stops the rollout to other nodes. */
-export const runVerification = onlyWhere(
+export const runVerification = onlyIf(
     has("verify"),
     milestone(VERIFYING, limit, (machine: Machine, deadline: Deadline) => run(machine, "verify", VERIFYING, deadline)),
 );

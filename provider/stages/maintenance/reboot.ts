@@ -9,7 +9,7 @@ import {
     unchanged,
 } from "../../basics/errors";
 import type { HostOperation } from "../operation";
-import { answer, milestone, onlyWhere, stage } from "../stage";
+import { answer, milestone, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const ASKING = "checking whether a reboot is required";
@@ -24,7 +24,7 @@ const ASKING_SECONDS = 300;
  */
 const TOOL_PACKAGES = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
 
-export const checkRebootTool = onlyWhere(
+export const checkRebootTool = onlyIf(
     ({ inputs: { maintenance } }: HostOperation) =>
         maintenance?.reboot === "if-required" && !maintenance.commands.some((command) => TOOL_PACKAGES.test(command)),
     stage(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {

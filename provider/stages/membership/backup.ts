@@ -7,7 +7,7 @@ import type { BackupContext, StoredArchive } from "../../model/backups";
 import { newBundleSums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
-import { action, milestone, onlyWhere } from "../stage";
+import { action, milestone, onlyIf } from "../stage";
 import {
     type BackupMoment,
     backUpOnHelper,
@@ -26,7 +26,7 @@ type Change = Exclude<BackupMoment["change"], "backup">;
  * failure aborts the operation. The backup runs on the helper: the controller through which the operation accesses the
  * cluster, which may be the node itself. `change` appears in the archive's name.
  */
-export const backUpBefore = onlyWhere(
+export const backUpBefore = onlyIf(
     isWanted,
     milestone(
         BEFORE,
@@ -37,7 +37,7 @@ export const backUpBefore = onlyWhere(
 );
 
 /** Restoring this backup returns to the old version, so it needs the old image bundles but not the upgrade's. */
-export const backUpBeforeUpgrade = onlyWhere(
+export const backUpBeforeUpgrade = onlyIf(
     (operation: Operation, _: NodeInputs) => isWanted(operation, "upgrade"),
     milestone(
         BEFORE,
@@ -51,7 +51,7 @@ export const backUpBeforeUpgrade = onlyWhere(
     ),
 );
 
-const takeAfter = onlyWhere(
+const takeAfter = onlyIf(
     isWanted,
     milestone(
         "post-operation backup",

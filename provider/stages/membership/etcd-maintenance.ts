@@ -15,7 +15,7 @@ import {
     readOnHelper,
 } from "../files/copy-files";
 import { notePut, putOn } from "../record-operation";
-import { nothingToDo, onlyWhere, stage, action } from "../stage";
+import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
 /** The path of MKE 4's etcd maintenance binary (observed.md 13). */
@@ -103,7 +103,7 @@ async function planFiles(
  * Stops and removes the units that pulumi-mke installed. The files they use are deleted later, with all other managed
  * files.
  */
-export const removeEtcdMaintenance = onlyWhere(
+export const removeEtcdMaintenance = onlyIf(
     installedUnits,
     stage(
         "removing etcd maintenance",

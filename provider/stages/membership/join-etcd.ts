@@ -31,7 +31,7 @@ export const waitForVoter = milestone(
             advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
             look: () => lookForVoter(operation, others, deadline),
             // The join token is invalidated when this wait ends, so abandoning it could break the join.
-            seesItThrough: true,
+            isUninterruptible: true,
         });
         return answer(id, "voter");
     },

@@ -31,7 +31,7 @@ export const moveLeadership = stage(
             stage: "moving etcd leadership",
             host: target.address,
             deadline,
-            seesItThrough: true,
+            isUninterruptible: true,
             look: async () => {
                 const now = (await cluster.etcd.status()).leaderId;
                 return now !== undefined && now !== member.id ? { done: true } : { seen: "it is still the leader" };
@@ -55,7 +55,7 @@ export const leaveBySpec = milestone(
             host: operation.inputs.host,
             deadline,
             look: () => lookForLeave(operation, member, stuckAt),
-            seesItThrough: true,
+            isUninterruptible: true,
         });
         if (end === "left") return `member ${memberIdToHex(member.id)} left`;
         await removeById(operation, member, deadline);
@@ -117,7 +117,7 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
         stage: STAGE,
         host: operation.inputs.host,
         deadline,
-        seesItThrough: true,
+        isUninterruptible: true,
         look: async () => {
             // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
             await operation.held.prove();
@@ -134,7 +134,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         stage: STAGE,
         host: operation.inputs.host,
         deadline,
-        seesItThrough: true,
+        isUninterruptible: true,
         look: async () => {
             // The previous response may have been lost, and the lock may have expired if this process was suspended since.
             if (isAsked && !(await isMember(operation, member.id))) return { done: true };

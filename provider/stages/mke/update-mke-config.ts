@@ -3,7 +3,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { type Effect, RefusedError, unchanged } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { untilReleaseReady } from "./scale-mke";
-import { answer, milestone, nothingToDo, onlyWhere, type Outcome, stage, withWarning } from "../stage";
+import { answer, milestone, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
@@ -11,7 +11,7 @@ const STAGE = "updating MkeConfig";
 const NO_CONFIG = "namespace mke has no MkeConfig, or several and none named mke";
 
 /** Checks, before any change, that the host can be listed in MkeConfig. */
-export const foreseeRegistration = onlyWhere(
+export const foreseeRegistration = onlyIf(
     hasMke,
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();

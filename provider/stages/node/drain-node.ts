@@ -76,7 +76,7 @@ export const liftOwnCordon = stage(
         await held.prove();
         await makeSchedulable(operation);
     },
-    { retriesApi: true, belongsTogether: true },
+    { retriesApi: true, startsWithoutEngine: true },
 );
 
 async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Eviction, Kube, PodObject } from "../../adapters/kube";
 import type { Look } from "../../basics/deadline";
-import { isWobble } from "../../decide/state/cluster-health";
+import { isBrieflyNotReady } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
@@ -81,7 +81,8 @@ export class Drain {
         const terminating = pods.filter((pod) => pod.deleting);
         if (terminating.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
-        const isKubeletDown = node === undefined || (!hasWorkingKubelet(node) && !isWobble(node, this.kube.now()));
+        const isKubeletDown =
+            node === undefined || (!hasWorkingKubelet(node) && !isBrieflyNotReady(node, this.kube.now()));
         return isKubeletDown ? terminating : [];
     }
 

@@ -8,14 +8,14 @@ import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
 import type { Operation } from "../operation";
-import { milestone, onlyWhere, type Outcome } from "../stage";
+import { milestone, onlyIf, type Outcome } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
 
 const STAGE = "tainting the Node";
 const ATTEMPTS = 5;
 
 /** Runs after the evictions, because Kubernetes ignores disruption budgets when it deletes pods for a taint. */
-export const applyEvictTaint = onlyWhere(
+export const applyEvictTaint = onlyIf(
     ({ inputs }: Operation) => inputs.drain.evictTaint !== undefined,
     milestone(
         STAGE,

@@ -10,7 +10,7 @@ import { podEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
 import { requireServiceStays } from "../service/service-stays";
-import { type Action, action, milestone, nothingToDo, onlyWhere, type Outcome } from "../stage";
+import { type Action, action, milestone, nothingToDo, onlyIf, type Outcome } from "../stage";
 import { isAccepted, type PodWait } from "./node-host";
 import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
 import { confirmKubelet, mayBeStale } from "./wait-for-kubelet";
@@ -39,8 +39,8 @@ export const seeNodeJoin = afterNetworkCheck(
     milestone(
         STAGE,
         ({ timeouts }) => timeouts.ready,
-        (operation: HostOperation, deadline: Deadline) => untilReady(operation, { seesItThrough: true }, deadline),
-        { belongsTogether: true },
+        (operation: HostOperation, deadline: Deadline) => untilReady(operation, { isUninterruptible: true }, deadline),
+        { startsWithoutEngine: true },
     ),
 );
 
@@ -50,7 +50,7 @@ interface LastProof extends Pick<PodWait, "mayDeselect"> {
 }
 
 /** Completes the proof after the uncordon, if a check that passed before the change could not run until now, or may fail by now. */
-export const waitForPendingChecks = onlyWhere(
+export const waitForPendingChecks = onlyIf(
     (operation: HostOperation, { followsHook }: LastProof) => {
         const { baseline = {}, health = {} } = operation.progress;
         const needsRecheck = followsHook || Object.keys(regressions(baseline, health)).length > 0;
@@ -77,7 +77,7 @@ function afterNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
 }
 
 /** A Node that is registered again gets other pod CIDRs than the host has configured. */
-const checkPodNetwork = onlyWhere(
+const checkPodNetwork = onlyIf(
     (operation: HostOperation) => {
         const { hostFacts, clusterFacts, nodeName } = operation;
         return (
@@ -106,7 +106,7 @@ const checkPodNetwork = onlyWhere(
 
 async function untilReady(
     operation: HostOperation,
-    options: Pick<WaitOptions<NodeObject>, "seesItThrough">,
+    options: Pick<WaitOptions<NodeObject>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
@@ -124,7 +124,7 @@ async function untilReady(
 
 function untilNodeReady(
     operation: HostOperation,
-    wait: Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "seesItThrough">,
+    wait: Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible">,
 ): Promise<NodeObject> {
     let last: NodeObject | undefined;
     return explainedWait<NodeObject>(operation, {

@@ -6,7 +6,7 @@ import { environmentText } from "../../model/environment";
 import type { NodeInputs } from "../../model/inputs";
 import type { Installation, Machine } from "../operation";
 import { notePut } from "../record-operation";
-import { nothingToDo, onlyWhere, stage } from "../stage";
+import { nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { type FileContent, putContent } from "./file-content";
 
@@ -63,7 +63,7 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
 });
 
 /** Writes the environment during a join, before k0s first starts. */
-export const giveEnvironment = onlyWhere(
+export const writeInitialEnvironment = onlyIf(
     ({ inputs }: Installation) => Object.keys(inputs.environment).length > 0,
     writeEnvironment,
 );

@@ -65,7 +65,7 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
         deadline.tell(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
     };
     try {
-        return await waitFor({ ...wait, host: target.address, deadline: deadline.heardBy(report), look });
+        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(report), look });
     } catch (error) {
         if (!(error instanceof TimeoutError)) throw error;
         cause = await findCause(operation, pods, cause);

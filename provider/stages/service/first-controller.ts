@@ -128,7 +128,7 @@ export const sealService = stage(
         }
         await target.service("reread", "controller", deadline);
     },
-    { belongsTogether: true },
+    { startsWithoutEngine: true },
 );
 
 /** Writing the cluster's ID turns the marker from a bootstrap ticket into the record of a nearly complete join. */
@@ -146,7 +146,7 @@ export const spendTicket = stage(
             "quiet",
         );
     },
-    { belongsTogether: true },
+    { startsWithoutEngine: true },
 );
 
 function recordOf({ token, inputs, nodeName }: Founder): OperationRecord {

@@ -50,7 +50,7 @@ async function retireWithRetries(operation: HostOperation, tokenId: string, dead
         stage: "invalidating the join token",
         host: operation.cluster.helper.address,
         deadline,
-        seesItThrough: true,
+        isUninterruptible: true,
         look: async () => {
             try {
                 await retireJoinToken(operation, tokenId, deadline);

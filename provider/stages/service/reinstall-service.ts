@@ -62,7 +62,7 @@ export const putBack = milestone(
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },
-    { belongsTogether: true },
+    { startsWithoutEngine: true },
 );
 
 /** Starts k0s with the new settings, and calls `begun` just before. `stopped`: the service is not running, and must also be enabled. */

@@ -30,13 +30,13 @@ export const waitForService = stage(
 export const seeServiceUp = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
-    (operation: HostOperation, deadline: Deadline) => untilResponding(operation, { seesItThrough: true }, deadline),
-    { belongsTogether: true },
+    (operation: HostOperation, deadline: Deadline) => untilResponding(operation, { isUninterruptible: true }, deadline),
+    { startsWithoutEngine: true },
 );
 
 async function untilResponding(
     operation: HostOperation,
-    options: Pick<WaitOptions<true>, "seesItThrough">,
+    options: Pick<WaitOptions<true>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<void> {
     const { target, inputs, kind } = operation;

@@ -5,7 +5,7 @@ import { RefusedError, unchanged } from "../../basics/errors";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { dropInProblem, isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
 import { type HostOperation, runsWorkloads } from "../operation";
-import { onlyWhere, stage } from "../stage";
+import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking inherited drop-ins";
@@ -15,7 +15,7 @@ const STAGE = "checking inherited drop-ins";
  * exit after joining etcd. Checks the drop-ins on the host, and the registry drop-ins that a join copies from an
  * existing controller (`cluster.helper`).
  */
-export const checkInheritedDropIns = onlyWhere(
+export const checkInheritedDropIns = onlyIf(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, _: VersionChange, deadline: Deadline) => {
         const { cluster, inputs, target } = operation;

@@ -8,7 +8,7 @@ import { bundlesOf, imagesDirectory, isBundle } from "../../model/image-bundles"
 import { isSameKubernetes } from "../../model/k0s-version";
 import { waitsForPods } from "../node/node-host";
 import { type HostOperation, runsWorkloads } from "../operation";
-import { nothingToDo, onlyWhere, stage, withWarning } from "../stage";
+import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { readImageSettings } from "./warnings";
 
 const STAGE = "checking the image bundles";
@@ -17,7 +17,7 @@ const STAGE = "checking the image bundles";
  * In a cluster that pulls no images, checks that a controller joining at a newer version also has the old version's
  * image bundle. Only k0s's leader applies manifests, so the new controller first runs the old system pods.
  */
-export const checkRunningImages = onlyWhere(
+export const checkRunningImages = onlyIf(
     ({ inputs }: HostOperation, _: VersionChange) =>
         runsWorkloads({ inputs }) && flagValue(inputs.installFlags, "--cri-socket") === undefined,
     stage(

@@ -133,7 +133,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
                 { path, mode: 0o640, user: "0", group: "0", isNew },
                 Readable.from([Buffer.from(content)]),
                 { size: content.length },
-                soon().heardBy((what) => seen.push(what)),
+                soon().withListener((what) => seen.push(what)),
             );
         const written = await put("one", true);
         const { size, mtimeMs, mode } = statSync(path);

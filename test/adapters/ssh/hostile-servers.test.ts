@@ -112,7 +112,7 @@ describe("a misbehaving SSH server", () => {
         const stranger = connect(full.port, HOST).on("error", () => undefined);
         await once(stranger, "data");
         const heard: string[] = [];
-        const free = soon().heardBy((what) => {
+        const free = soon().withListener((what) => {
             heard.push(what);
             stranger.destroy();
         });
@@ -165,7 +165,7 @@ describe("a misbehaving SSH server", () => {
             /authentication failed for user root/,
         );
         const heard: string[] = [];
-        const patient = soon().heardBy((what) => heard.push(what));
+        const patient = soon().withListener((what) => heard.push(what));
         // The server comes to it a moment after the failed login.
         while (heard.length === 0) {
             pool.closeAll();

@@ -50,10 +50,10 @@ describe("a key that sshd does not accept yet", () => {
     }
 
     /** Fails the connection as soon as a retry is announced. */
-    const withoutRetry = (): Deadline => soon().heardBy(() => assert.fail("the login is retried"));
+    const withoutRetry = (): Deadline => soon().withListener(() => assert.fail("the login is retried"));
 
     it("is retried at first contact with dialErrorLimit -1", async () => {
-        assert.equal(await logIn(soon().heardBy(installKey)), "root");
+        assert.equal(await logIn(soon().withListener(installKey)), "root");
         assert.equal(link.made, 2);
     });
 
@@ -67,7 +67,7 @@ describe("a key that sshd does not accept yet", () => {
 
     it("is reported as a rejected login to an operation that runs out of time meanwhile", async () => {
         let patient: Promise<string> | undefined;
-        await new Promise((resolve, reject) => void (patient = logIn(soon().heardBy(resolve))).catch(reject));
+        await new Promise((resolve, reject) => void (patient = logIn(soon().withListener(resolve))).catch(reject));
         await assert.rejects(logIn(Deadline.after(1)), REJECTED);
         installKey();
         await patient;

@@ -88,7 +88,7 @@ describe("the error for a host that is unreachable by SSH", () => {
         const endpoint = pool.endpoint(HOST, login(port, 3));
         let second: Promise<unknown> | undefined;
         const long = endpoint.hostKeyFingerprint(
-            Deadline.after(60_000).heardBy(() => {
+            Deadline.after(60_000).withListener(() => {
                 second ??= endpoint.hostKeyFingerprint(Deadline.after(1));
                 second.catch(() => undefined);
             }),

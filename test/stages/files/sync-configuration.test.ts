@@ -4,7 +4,7 @@ import { RefusedError } from "../../../provider/basics/errors";
 import type { PutOnHost } from "../../../provider/model/host";
 import type { CopyPlan } from "../../../provider/stages/files/copy-files";
 import { nothingToDo } from "../../../provider/stages/stage";
-import { giveOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
+import { setFileOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
 import { blankHost, CLUSTER_ID, TOKEN } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
@@ -107,7 +107,7 @@ describe("the files a joining controller needs", () => {
         ]);
         assert.equal(given.files.get(ENCRYPTION), SECRET);
         assert.deepEqual(given.operation.progress.marked?.put?.files, [POLICY, ENCRYPTION]);
-        await giveOwners(given.operation, planned);
+        await setFileOwners(given.operation, planned);
         assert.equal(given.material.owners.get(ENCRYPTION)?.user, "kube-apiserver");
         assert.equal(given.material.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");
     });

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline } from "../../../provider/basics/deadline";
-import { giveEnvironment, removeEnvironment, writeEnvironment } from "../../../provider/stages/service/environment";
+import {
+    writeInitialEnvironment,
+    removeEnvironment,
+    writeEnvironment,
+} from "../../../provider/stages/service/environment";
 import { blankHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { scene, type SceneOptions } from "../../world/support/fake-operation";
@@ -20,7 +24,7 @@ describe("the environment of a service", () => {
         const { operation, calls, lines, files } = worker({
             target: { writeMarker: async ({ put }) => void puts.push(put) },
         });
-        await giveEnvironment(operation);
+        await writeInitialEnvironment(operation);
         assert.deepEqual(only(calls, "w1 write"), [
             "w1 writeMarker worker settled",
             `w1 writeFile ${FILE} 600`,
@@ -35,7 +39,7 @@ describe("the environment of a service", () => {
 
     it("is not written if it is empty or already up to date", async () => {
         const without = worker({ inputs: {} });
-        await giveEnvironment(without.operation);
+        await writeInitialEnvironment(without.operation);
         assert.deepEqual([without.calls, without.lines], [[], []]);
         const again = worker();
         await writeEnvironment(again.operation);

@@ -144,7 +144,7 @@ export function scene(options: SceneOptions = {}): Scene {
         backups: {},
         begunBefore: options.begunBefore ?? false,
         takingTurnToDrain: (action) => action({ prove: async () => undefined }),
-        whileAway: (action) => action(),
+        withPoolSlot: (action) => action(),
         departures: () => ({ inFlight: [], declared: [], named: [] }),
         target: fakeHost(name, calls, {
             facts: hostFacts,
