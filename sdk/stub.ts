@@ -1,7 +1,7 @@
 /**
- * The text that Pulumi stores with every resource, and runs when the program is long gone. It must stay these few lines:
- * the package's own name as a literal, and nothing from outside. All that is behind the name may change, the name may not.
- * `test/sdk/stub.test.ts` holds the text.
+ * The dynamic providers that Pulumi serialises into the state of every resource, and later runs without the program. They only
+ * forward to `pulumi-mke/provider`, so that upgrading the package changes no state. Never rename that module or capture a
+ * variable here. `test/sdk/stub.test.ts` pins the serialised text.
  */
 import type * as pulumi from "@pulumi/pulumi";
 
