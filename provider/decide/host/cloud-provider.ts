@@ -9,7 +9,7 @@ import type { Role } from "../../model/inputs";
 export interface CloudProviderFacts {
     /** `spec.cloudProvider.enabled` of MkeConfig. Since Kubernetes 1.31, every provider is external. */
     readonly mke: boolean;
-    /** argv of the helper's k0s. */
+    /** The k0s command line of the helper, the existing controller through which the node joins. */
     readonly helperArgs: readonly string[];
     readonly role: Role;
     /** The user's flags, which take precedence. */

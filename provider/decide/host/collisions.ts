@@ -61,7 +61,8 @@ export function refuseName(host: HostFacts, nodeName: string, role: Role): Refus
 export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
     if (host.machineId === "") return undefined;
     if (helper.machineId === host.machineId && !isSameMachine(helper, host)) return twinRefusal(helper.address);
-    // Some cloud providers report bridge addresses too. An address that the helper also has identifies no other machine.
+    // Some cloud providers also report bridge addresses, which many hosts share. Ignore the addresses that the helper
+    // (an existing controller) has too.
     const common = helper.machineId === host.machineId ? [] : addressesOf(helper);
     const own = addressesOf(host).filter((address) => !common.includes(address));
     const twin = nodes.find(

@@ -78,18 +78,22 @@ export function installProblems(installs: Install, cluster: ClusterFacts): strin
 }
 
 /** Checks the version of a joining node that is not part of an upgrade. */
-export function joinVersionProblems({ kind, version }: Install, clusters: string): string[] {
+export function joinVersionProblems({ kind, version }: Install, clusterVersion: string): string[] {
     const unsupported = unsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];
     if (kind === "controller") {
-        return version === clusters ? [] : [`k0s ${version} would be installed, the cluster runs ${clusters}`];
+        return version === clusterVersion
+            ? []
+            : [`k0s ${version} would be installed, the cluster runs ${clusterVersion}`];
     }
-    const [own, theirs] = [minorOf(version), minorOf(clusters)];
+    const [own, theirs] = [minorOf(version), minorOf(clusterVersion)];
     if (own === undefined || theirs === undefined) {
-        return version === clusters ? [] : [`k0s ${version} cannot be compared with the cluster's ${clusters}`];
+        return version === clusterVersion
+            ? []
+            : [`k0s ${version} cannot be compared with the cluster's ${clusterVersion}`];
     }
     const isNewer = own.major > theirs.major || (own.major === theirs.major && own.minor > theirs.minor);
-    return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusters}`] : [];
+    return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusterVersion}`] : [];
 }
 
 /**
@@ -118,10 +122,11 @@ function describePlan({ name, state }: PlanObject): string {
  */
 function upgradeProblems(config: MkeConfigObject, nodes: readonly NodeObject[], nodeName: string): string[] {
     const { version, appliedVersion, phase, conditions } = config;
-    const differs = (other: string): boolean => version !== undefined && bare(other) !== bare(version);
+    const differs = (other: string): boolean =>
+        version !== undefined && withoutVPrefix(other) !== withoutVPrefix(version);
     const behind = nodes.filter(({ name, labels }) => {
-        const at = labels[MKE_VERSION_LABEL];
-        return name !== nodeName && CONTROL_PLANE_LABEL in labels && at !== undefined && differs(at);
+        const nodeVersion = labels[MKE_VERSION_LABEL];
+        return name !== nodeName && CONTROL_PLANE_LABEL in labels && nodeVersion !== undefined && differs(nodeVersion);
     });
     return [
         ...(appliedVersion !== undefined && differs(appliedVersion)
@@ -137,6 +142,6 @@ function upgradeProblems(config: MkeConfigObject, nodes: readonly NodeObject[], 
     ];
 }
 
-function bare(version: string): string {
+function withoutVPrefix(version: string): string {
     return version.replace(/^v/, "");
 }

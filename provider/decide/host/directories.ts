@@ -15,7 +15,7 @@ export const DATA_DIR = "/var/lib/k0s";
  * nothing is compared.
  */
 export function runningDirectories(host: HostFacts): Directories | undefined {
-    return statedBy(host)[0]?.directories;
+    return reportedDirectories(host)[0]?.directories;
 }
 
 /**
@@ -29,7 +29,7 @@ export function refuseOtherDirectories({
     readonly role: Role;
     readonly host: HostFacts;
 }): Refusal | undefined {
-    const [found] = statedBy(host)
+    const [found] = reportedDirectories(host)
         .map(({ by, directories }) => ({ by, wrong: differences(host.data, role, directories) }))
         .filter(({ wrong }) => wrong.length > 0);
     if (found === undefined) return undefined;
@@ -67,7 +67,7 @@ export function foreignContent({ data }: HostFacts): string[] {
 
 const FOREIGN_CONTENT = "a reset would delete files that neither k0s nor pulumi-mke created";
 
-/** For a join: unknown files suggest that the directory is used for something else. */
+/** Refuses a join if the directories contain unknown files, which suggest that another application uses them. */
 export function refuseForeignContent(host: HostFacts): Refusal | undefined {
     const found = foreignContent(host);
     if (found.length === 0) return undefined;
@@ -89,17 +89,17 @@ export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefin
     };
 }
 
-interface Statement {
+interface DirectoryReport {
     readonly by: string;
     readonly directories: Directories;
 }
 
-function statedBy(host: HostFacts): Statement[] {
+function reportedDirectories(host: HostFacts): DirectoryReport[] {
     const { status } = host;
     const unit = unitOf(host);
     return [
         ...(status.state === "answers"
-            ? [{ by: "k0s status", directories: plain(status.dataDir, status.kubeletRootDir) }]
+            ? [{ by: "k0s status", directories: normalDirectories(status.dataDir, status.kubeletRootDir) }]
             : []),
         ...(unit === undefined ? [] : [{ by: "its service", directories: startedWith(unit) }]),
     ];
@@ -107,10 +107,10 @@ function statedBy(host: HostFacts): Statement[] {
 
 function startedWith({ args }: UnitFacts): Directories {
     const dataDir = flagValue(args, "--data-dir") ?? DATA_DIR;
-    return plain(dataDir, flagValue(args, "--kubelet-root-dir") ?? `${dataDir}/kubelet`);
+    return normalDirectories(dataDir, flagValue(args, "--kubelet-root-dir") ?? `${dataDir}/kubelet`);
 }
 
-function plain(dataDir: string, kubeletRootDir: string | undefined): Directories {
+function normalDirectories(dataDir: string, kubeletRootDir: string | undefined): Directories {
     return { dataDir: path(dataDir), kubeletRootDir: kubeletRootDir === undefined ? undefined : path(kubeletRootDir) };
 }
 
@@ -126,14 +126,15 @@ interface Difference {
 
 /** The kubelet root is ignored for a controller without a kubelet, whatever k0s reports. */
 function differences({ dir, kubeletRoot }: DataFacts, role: Role, running: Directories): Difference[] {
-    const program: Directories = plain(dir, kubeletRoot ?? `${dir}/kubelet`);
+    const program: Directories = normalDirectories(dir, kubeletRoot ?? `${dir}/kubelet`);
     // A default kubelet root is derived from the data directory, so correcting that fixes both.
-    const follows = kubeletRoot === undefined && running.kubeletRootDir === `${running.dataDir}/kubelet`;
-    const names = role === "controller" || follows ? (["dataDir"] as const) : (["dataDir", "kubeletRootDir"] as const);
+    const isDefaultRoot = kubeletRoot === undefined && running.kubeletRootDir === `${running.dataDir}/kubelet`;
+    const names =
+        role === "controller" || isDefaultRoot ? (["dataDir"] as const) : (["dataDir", "kubeletRootDir"] as const);
     return names.flatMap((name) => {
-        const [is, wanted] = [running[name], program[name]];
-        return is === undefined || wanted === undefined || is === wanted
+        const [actual, wanted] = [running[name], program[name]];
+        return actual === undefined || wanted === undefined || actual === wanted
             ? []
-            : [{ name, running: is, program: wanted }];
+            : [{ name, running: actual, program: wanted }];
     });
 }

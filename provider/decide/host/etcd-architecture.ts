@@ -12,5 +12,5 @@ export function etcdArchitectureFlags(role: Role, arch: string, installFlags: re
 }
 
 const VARIABLE = "ETCD_UNSUPPORTED_ARCH";
-/** Go's name; arm64 is supported. */
+/** The GOARCH of 32-bit ARM. etcd does support arm64. */
 const UNSUPPORTED = "arm";

@@ -3,8 +3,9 @@ import { wantedSum } from "../../model/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 
 /**
- * The managed files whose content, mode, owner or existence differs from the inputs, after a manual edit or an interrupted update. As
- * with flags, an adopted node has no managed files until the input changes.
+ * The managed files whose content, mode, owner or existence differs from the inputs, after a manual edit or an
+ * interrupted update. A file is managed if the host's marker file records that pulumi-mke wrote it. Adoption writes no
+ * files, so an adopted node has no file drift until the `files` input changes.
  */
 export function differingFiles(
     marker: HostMarker | undefined,
@@ -15,19 +16,19 @@ export function differingFiles(
         const file = wanted[path];
         if (file === undefined) return found[path] !== undefined;
         const sum = wantedSum(file);
-        const there = found[path];
-        return (sum !== undefined && there?.sum !== sum) || (there !== undefined && !isOwned(there, file));
+        const onHost = found[path];
+        return (sum !== undefined && onHost?.sum !== sum) || (onHost !== undefined && !hasModeAndOwner(onHost, file));
     });
 }
 
 /** The paths that an update may write or remove. `found` has only the files that pulumi-mke wrote. */
 export function changedContents(found: HostFacts["files"] = {}, wanted: NodeInputs["files"]): string[] {
     return Object.keys({ ...found, ...wanted }).filter((path) => {
-        const [there, file] = [found[path], wanted[path]];
-        return there === undefined || file === undefined || there.sum !== wantedSum(file);
+        const [onHost, file] = [found[path], wanted[path]];
+        return onHost === undefined || file === undefined || onHost.sum !== wantedSum(file);
     });
 }
 
-function isOwned(there: FileOnHost, { mode, owner, group }: HostFile): boolean {
-    return there.mode === parseInt(mode, 8) && there.owner.includes(owner) && there.group.includes(group);
+function hasModeAndOwner(onHost: FileOnHost, { mode, owner, group }: HostFile): boolean {
+    return onHost.mode === parseInt(mode, 8) && onHost.owner.includes(owner) && onHost.group.includes(group);
 }

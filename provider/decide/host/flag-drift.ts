@@ -5,15 +5,16 @@ import { namesIn, normalFlags, splitFlag, valuesOf } from "../../model/flags";
 import { KUBELET_EXTRA_ARGS } from "./unit-flags";
 
 /**
- * The service's arguments that come from `installFlags`, as the service spells them, because `k0s install` rewrites some values. They
- * are recorded in the marker, so that a refresh can detect their removal.
+ * The service's arguments that come from `installFlags`, as the service spells them, because `k0s install` rewrites
+ * some values. They are recorded in the marker (pulumi-mke's state file on the host), so that a refresh can detect
+ * their removal.
  */
 export function givenFlags(args: readonly string[], installFlags: readonly string[]): string[] {
-    const ours = valuesOf(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
+    const wantedKubeletArgs = valuesOf(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
     const names = namesIn(installFlags);
-    return inParts(args).filter((arg) => {
+    return splitKubeletArgs(args).filter((arg) => {
         const { name, value } = splitFlag(arg);
-        return names.includes(name) && (name !== KUBELET_EXTRA_ARGS || ours.includes(value));
+        return names.includes(name) && (name !== KUBELET_EXTRA_ARGS || wantedKubeletArgs.includes(value));
     });
 }
 
@@ -34,13 +35,16 @@ export function missingFlags(
     installFlags: readonly string[],
 ): string[] {
     if (marker?.flags === undefined || args === undefined) return [];
-    const found = normalFlags(inParts(args));
-    const named = namesIn(installFlags);
+    const found = normalFlags(splitKubeletArgs(args));
+    const wantedNames = namesIn(installFlags);
     const lost = marker.flags.filter((flag) => !normalFlags([flag]).every((one) => found.includes(one)));
-    return [...new Set(namesIn(lost))].filter((name) => named.includes(name));
+    return [...new Set(namesIn(lost))].filter((name) => wantedNames.includes(name));
 }
 
-/** True if the service's managed environment was removed or changed. As with flags, an adopted node has none until the input changes. */
+/**
+ * True if the environment that pulumi-mke gave the service was removed or changed. Adoption does not apply
+ * `environment`, so this is false for an adopted node until that input changes.
+ */
 export function missesEnvironment(
     marker: HostMarker | undefined,
     found: string | undefined,
@@ -61,14 +65,16 @@ export function withoutMissing<S extends NodeSettings>(
     missing: readonly string[],
 ): S {
     const { installFlags } = before;
-    const unnamed = missing.filter((name) =>
+    const namesToDrop = missing.filter((name) =>
         given.every((flags) => isDeepStrictEqual(valuesOf(installFlags, name), valuesOf(flags, name))),
     );
-    return { ...before, installFlags: installFlags.filter((flag) => !unnamed.includes(splitFlag(flag).name)) };
+    return { ...before, installFlags: installFlags.filter((flag) => !namesToDrop.includes(splitFlag(flag).name)) };
 }
 
-/** Splits `--kubelet-extra-args`, because its entries can have different owners. */
-function inParts(args: readonly string[]): string[] {
+/**
+ * Splits `--kubelet-extra-args` into one flag per entry, because only some of its entries may come from `installFlags`.
+ */
+function splitKubeletArgs(args: readonly string[]): string[] {
     return args.flatMap((arg) => {
         const { name, value } = splitFlag(arg);
         return name === KUBELET_EXTRA_ARGS ? value.split(" ").map((part) => `${name}=${part}`) : [arg];

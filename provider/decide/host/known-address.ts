@@ -8,7 +8,10 @@ import { isOtherMachine } from "../state/identity";
 import { addressInEtcd } from "../state/member-on";
 import { peerAddressOf } from "./names";
 
-/** The address of a node's etcd peer or kubelet. A host that runs k0s has further addresses, on bridges, that do not count. */
+/**
+ * Selects the etcd peer or kubelet address of a node that may already exist. Prefers addresses from the state or the
+ * cluster, because a host that runs k0s also has bridge addresses.
+ */
 export function addressOfKnown(
     host: HostFacts,
     inputs: NodeInputs,

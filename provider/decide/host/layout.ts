@@ -23,7 +23,10 @@ export function withInstallPath(inputs: NodeInputs, { os, binary }: HostFacts): 
     return { ...inputs, k0s: { ...inputs.k0s, installPath: FLATCAR_INSTALL_PATH } };
 }
 
-/** The inputs for an operation on this host: it changes only the directories that were probed for its decision. */
+/**
+ * Fills in the inputs with the paths of this host, so that an operation changes only the directories that were probed
+ * for its plan.
+ */
 export function inputsOnHost(inputs: NodeInputs, host: HostFacts): NodeInputs {
     return withInstallPath(withDirectories(inputs, probedDirectories(host)), host);
 }

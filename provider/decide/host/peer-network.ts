@@ -7,7 +7,7 @@ export interface PeerNetworkFacts {
     readonly chosen: string;
     /** The peer addresses of the existing members. */
     readonly peers: readonly string[];
-    /** The addresses of the helper's API server and etcd. */
+    /** The API server and etcd addresses of the existing controller through which the machine joins. */
     readonly helper: { readonly api: string | undefined; readonly peer: string | undefined };
 }
 

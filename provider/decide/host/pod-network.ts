@@ -12,7 +12,10 @@ export function assignedCidrs({ annotations, podCidrs = [] }: Subject): readonly
     return (annotations[OVERRIDE]?.split(",") ?? podCidrs).filter(isCidr);
 }
 
-/** The parts of the host's network that belong to an earlier Node, or undefined. IP families that the Node lacks are not judged. */
+/**
+ * The parts of the host's network that still use the pod CIDR of an earlier Node, or undefined. IP families that the
+ * Node lacks are ignored.
+ */
 export function staleNetwork(network: PodNetwork | undefined, node: Subject | undefined): PodNetwork | undefined {
     if (network === undefined || node === undefined) return undefined;
     const assigned = assignedCidrs(node);
@@ -20,7 +23,7 @@ export function staleNetwork(network: PodNetwork | undefined, node: Subject | un
         assigned.some((own) => familyOf(own) === familyOf(cidr)) && !assigned.some((own) => isSameNetwork(own, cidr));
     const ranges = network.ranges.filter(isStale);
     const gateways = network.gateways.filter(isStale);
-    // A further address on a bridge that has the right one does no harm.
+    // A stale gateway address is harmless if the bridge also has the correct one.
     const lacksGateway = gateways.some((stale) =>
         network.gateways.every((one) => familyOf(one) !== familyOf(stale) || isStale(one)),
     );

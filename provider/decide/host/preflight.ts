@@ -26,8 +26,11 @@ export interface ClockLook {
     readonly answered: number;
 }
 
-/** The reasons why a host cannot become a node, by the thresholds in `preflight`. Clock skew is checked only if `look` is given. */
-export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, look?: ClockLook): string[] {
+/**
+ * The reasons why a host cannot become a node, by the thresholds in `preflight`. Clock skew is checked only if
+ * `apiTime` is given.
+ */
+export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, apiTime?: ClockLook): string[] {
     return [
         ...osProblems(host, preflight),
         ...tooSmall("CPUs", host.cpus, preflight.minCpus, ""),
@@ -35,7 +38,7 @@ export function preflightProblems(host: HostFacts, preflight: Preflight, role: R
         ...tooSmall("free disk", host.diskFreeMiB, preflight.minDiskMiB, " MiB"),
         ...selinuxProblems(host, role),
         ...cgroupProblems(host, preflight, role),
-        ...(look === undefined ? [] : clockProblems(host, preflight, look)),
+        ...(apiTime === undefined ? [] : clockProblems(host, preflight, apiTime)),
     ];
 }
 
@@ -50,13 +53,13 @@ const UPGRADE_DISK_MIB = 1700;
 export function upgradePreflight(
     host: HostFacts,
     { preflight, role }: Pick<NodeInputs, "preflight" | "role">,
-    look?: ClockLook,
+    apiTime?: ClockLook,
 ): Readonly<Record<"problems" | "warnings", readonly string[]>> {
     const { minDiskMiB } = preflight;
     const needed = minDiskMiB === false ? false : Math.min(minDiskMiB, UPGRADE_DISK_MIB);
     return {
         problems: tooSmall("free disk", host.diskFreeMiB, needed, " MiB"),
-        warnings: preflightProblems(host, { ...preflight, cgroupV2: false }, role, look),
+        warnings: preflightProblems(host, { ...preflight, cgroupV2: false }, role, apiTime),
     };
 }
 
@@ -68,7 +71,10 @@ export function preflightFor(
     return isBeforeMinor(k0s.version ?? clusterVersion, 35) ? { ...preflight, cgroupV2: false } : preflight;
 }
 
-/** The labels are for the container runtime, and only an enforcing host denies access without them. */
+/**
+ * Requires the tools that set the container runtime's SELinux labels. Only an enforcing host denies access without the
+ * labels.
+ */
 function selinuxProblems({ selinux, missingSelinuxTools: missing }: HostFacts, role: Role): string[] {
     if (selinux !== "enforcing" || role === "controller" || missing === undefined) return [];
     return [`SELinux is enforcing, but the host lacks ${missing.join(" and ")}: install policycoreutils-python-utils`];

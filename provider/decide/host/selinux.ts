@@ -1,14 +1,14 @@
 import type { SelinuxRule } from "../../model/host";
 
 /** systemd may run binaries in these directories with their default labels. */
-const PROGRAM_DIRECTORIES = /^\/(usr\/(local\/)?)?s?bin\/[^/]+$/;
+const BINARY_DIRECTORIES = /^\/(usr\/(local\/)?)?s?bin\/[^/]+$/;
 
 /**
  * The labels that k0s requires (its `docs/selinux.md`, 1.36), for this node's directories. A binary outside the usual directories is
  * labelled `bin_t`, so that systemd may run it.
  */
 export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
-    const data = literal(dataDir);
+    const data = escapeRegExp(dataDir);
     return [
         { type: "container_runtime_exec_t", pattern: `${data}/bin/containerd.*` },
         { type: "container_runtime_exec_t", pattern: `${data}/bin/runc` },
@@ -19,7 +19,7 @@ export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
         },
         { type: "container_file_t", pattern: "/etc/cni/.*" },
         { type: "container_file_t", pattern: "/opt/cni/.*" },
-        ...(PROGRAM_DIRECTORIES.test(k0sPath) ? [] : [{ type: "bin_t", pattern: literal(k0sPath) }]),
+        ...(BINARY_DIRECTORIES.test(k0sPath) ? [] : [{ type: "bin_t", pattern: escapeRegExp(k0sPath) }]),
     ];
 }
 
@@ -33,6 +33,6 @@ export interface NodePaths {
     readonly k0sPath: string;
 }
 
-function literal(path: string): string {
+function escapeRegExp(path: string): string {
     return path.replace(/[.^$*+?()[\]{}|\\]/g, "\\$&");
 }

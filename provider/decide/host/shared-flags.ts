@@ -19,7 +19,7 @@ const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
 };
 
 export interface SharedFlagFacts {
-    /** argv of the helper's k0s. */
+    /** The k0s command line of the helper, the existing controller through which the cluster is accessed. */
     readonly helperArgs: readonly string[];
     /** The user's flags, which take precedence. */
     readonly installFlags: readonly string[];
@@ -36,9 +36,9 @@ export function sharedFlags({ helperArgs, installFlags, role }: SharedFlagFacts 
 
 /** The names of shared flags that differ between a running controller and the helper, except those in `installFlags`. */
 export function differingFlags(ownArgs: readonly string[], { helperArgs, installFlags }: SharedFlagFacts): string[] {
-    const [here, there, meant] = [sharedIn(ownArgs), sharedIn(helperArgs), sharedIn(installFlags)];
+    const [ownFlags, helperFlags, specified] = [sharedIn(ownArgs), sharedIn(helperArgs), sharedIn(installFlags)];
     return Object.keys(SHARED).filter(
-        (name) => !meant.has(name) && normalizedValue(here, name) !== normalizedValue(there, name),
+        (name) => !specified.has(name) && normalizedValue(ownFlags, name) !== normalizedValue(helperFlags, name),
     );
 }
 
@@ -56,8 +56,8 @@ function sharedIn(args: readonly string[]): ReadonlyMap<string, readonly string[
         const { name, value } = splitFlag(arg);
         const flag = SHARED[name];
         if (flag === undefined) return;
-        const isApart = flag.takesValue && !arg.includes("=");
-        const given = isApart ? args[at + 1] : value;
+        const isValueInNextArg = flag.takesValue && !arg.includes("=");
+        const given = isValueInNextArg ? args[at + 1] : value;
         if (given !== undefined) found.set(name, [...(found.get(name) ?? []), given]);
     });
     return found;

@@ -34,14 +34,14 @@ export function unitAfter(args: readonly string[], before: readonly UnitSettings
     let result = args;
     for (const name of names) {
         const separator = SEPARATORS[name];
-        const olds = earlier.map((flags) => valuesOf(flags, name));
-        const news = valuesOf(wanted, name);
-        if (olds.every((old) => isDeepStrictEqual(old, news))) continue;
+        const oldValues = earlier.map((flags) => valuesOf(flags, name));
+        const newValues = valuesOf(wanted, name);
+        if (oldValues.every((old) => isDeepStrictEqual(old, newValues))) continue;
         if (separator !== undefined) {
-            result = withParts(result, name, separator, olds.flat(), news);
-        } else if (news.length > 0) {
-            result = withValues(result, name, news);
-        } else if (olds.some((old) => isSame(valuesOf(result, name), old))) {
+            result = withParts(result, name, separator, oldValues.flat(), newValues);
+        } else if (newValues.length > 0) {
+            result = withValues(result, name, newValues);
+        } else if (oldValues.some((old) => isSame(valuesOf(result, name), old))) {
             result = result.filter((arg) => splitFlag(arg).name !== name);
         } else if (valuesOf(result, name).length > 0) kept.push(name);
     }
@@ -82,12 +82,12 @@ function withParts(
     args: readonly string[],
     name: string,
     separator: string,
-    olds: readonly string[],
-    news: readonly string[],
+    oldValues: readonly string[],
+    newValues: readonly string[],
 ): readonly string[] {
     const parts = (values: readonly string[]): string[] =>
         values.flatMap((value) => value.split(separator)).filter((part) => part !== "");
-    const [ours, wanted, found] = [parts(olds), parts(news), parts(valuesOf(args, name))];
+    const [ours, wanted, found] = [parts(oldValues), parts(newValues), parts(valuesOf(args, name))];
     const stay = found.filter((part) => !ours.includes(part) || wanted.includes(part));
     const result = [...stay, ...wanted.filter((part) => !stay.includes(part))];
     if (isDeepStrictEqual(result, found)) return args;

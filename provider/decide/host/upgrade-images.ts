@@ -26,7 +26,10 @@ export function runningKubeProxy(daemonSets: readonly DaemonSet[]): string | und
     return kubeProxyTags(daemonSets.find(({ name }) => name === "kube-proxy")?.images ?? [])[0];
 }
 
-/** `bundles`: the images of each, or undefined if it cannot be read. Such a bundle may be the old release's, unless it is the only one. */
+/**
+ * True if no airgap bundle has kube-proxy for this version. `bundles` lists the images of each bundle, or undefined for
+ * an unreadable one. An unreadable bundle is assumed to have the image, unless it is the only bundle.
+ */
 export function lacksKubeProxy(bundles: readonly (readonly string[] | undefined)[], version: string): boolean {
     return !bundles.some((images) => (images === undefined ? bundles.length > 1 : hasKubeProxy(images, version)));
 }

@@ -29,7 +29,7 @@ export interface PodEvidence {
 export interface Subject {
     readonly nodeName: string;
     readonly dataDir: string;
-    /** The kubelet of a worker reaches the API only through the balancer. */
+    /** The kubelet of a worker reaches the API only through the node-local load balancer. */
     readonly isWorker: boolean;
 }
 

@@ -5,7 +5,7 @@ import type { NodeInputs, Role } from "../../model/inputs";
 import { normalAddress } from "../../model/addresses";
 import { unitAfter } from "../host/unit-flags";
 
-/** How an add or a removal changes `spec.hosts`. */
+/** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
 export type HostsChange =
     | { readonly kind: "nothing"; readonly why: string }
     | { readonly kind: "patch"; readonly operations: readonly PatchOperation[] }
@@ -100,7 +100,7 @@ export function changeFlags(before: readonly (readonly string[])[]): DecideHosts
     };
 }
 
-/** undefined: nothing to change. */
+/** The entry's new `installFlags`, or undefined if they need no change. */
 function flagsAfter(
     found: unknown,
     before: readonly (readonly string[])[],
@@ -149,7 +149,7 @@ function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): strin
     return named ?? (entries.some(({ ssh }) => ssh !== undefined) ? "" : undefined);
 }
 
-/** Field names and order of observed.md 13. Private keys stay with Pulumi: an entry holds paths only. */
+/** Builds an entry with MKE's field names and order (observed.md 13). It contains key paths, never private keys. */
 function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string): object {
     const { host, role, connection, nodeName, privateAddress, installFlags } = inputs;
     const { user, port, proxy } = connection;

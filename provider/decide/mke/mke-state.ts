@@ -18,14 +18,16 @@ const BUSY = new Set(["Progressing", "Reconciling", "Upgrading"]);
  * ignored.
  */
 export function releaseFor(version: string, releases: readonly MkeReleaseObject[]): MkeReleaseObject | undefined {
-    const wanted = plain(version);
+    const wanted = normalVersion(version);
     return (
-        releases.find((release) => release.version !== undefined && plain(release.version) === wanted) ??
-        releases.find((release) => plain(release.name) === wanted || plain(release.name).endsWith(`-${wanted}`))
+        releases.find((release) => release.version !== undefined && normalVersion(release.version) === wanted) ??
+        releases.find(
+            (release) => normalVersion(release.name) === wanted || normalVersion(release.name).endsWith(`-${wanted}`),
+        )
     );
 }
 
-function plain(version: string): string {
+function normalVersion(version: string): string {
     return version
         .toLowerCase()
         .replaceAll(/[^a-z0-9]+/g, "-")
@@ -59,8 +61,8 @@ function workloadUnsettled(workload: WorkloadObject): string[] {
 }
 
 /**
- * The workloads that a redistribution restarts. It skips those without pods, and those that `kubectl rollout restart` would not
- * restart.
+ * The workloads to restart so that their pods spread over the current nodes. Skips those without pods, and those that
+ * `kubectl rollout restart` would not restart.
  */
 export function redistributed(workloads: readonly WorkloadObject[]): WorkloadObject[] {
     return workloads.filter(

@@ -12,7 +12,7 @@ const PROFILE = "--profile";
 
 export interface MkeFacts {
     readonly config: MkeConfigObject;
-    /** Arguments of the helper controller's k0s service. */
+    /** The k0s arguments of the helper, the existing controller through which the cluster is accessed. */
     readonly helperArgs: readonly string[];
     readonly helperDataDir: string;
     /** The cluster has the role's default worker profile. A kubelet never starts with a missing one. */
@@ -33,7 +33,10 @@ export function defaultProfile(role: Role): string {
     return role === "worker" ? "mke-default-worker" : "mke-default-manager";
 }
 
-/** mkectl defines both default profiles together. */
+/**
+ * True if a controller uses MKE's default manager profile. The default worker profile then exists too, because mkectl
+ * defines both together.
+ */
 export function usesMkeProfile(controllerArgs: readonly string[]): boolean {
     return flagValue(controllerArgs, PROFILE) === defaultProfile("controller+worker");
 }
@@ -49,7 +52,7 @@ export function mkeDefaults(
         ...(inputs.nodeName === undefined ? [] : ["--hostname-override"]),
         ...(inputs.privateAddress === undefined ? [] : ["--node-ip"]),
     ];
-    // Not every MkeConfig has the field; all nodes of a cluster share the directory.
+    // If MkeConfig omits the kubelet root, use the helper's: all nodes of a cluster have the same path.
     const rootDir = kubelet?.rootDir ?? flagValue(helperArgs, "--kubelet-root-dir");
     const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
     // k0s would not find an image bundle or a manifest that the program puts into the default directory.

@@ -35,7 +35,9 @@ export interface BootstrapPlan {
     readonly version: string;
     /** k0s runs from an interrupted bootstrap, and other controllers may have joined it, so it is not reinstalled. */
     readonly keepsRunning: boolean;
-    /** Other hosts with an unused ticket of this stack, left by a run in which they were first. */
+    /**
+     * Other hosts that hold an unused ticket of this stack, because an earlier run chose them as the first controller.
+     */
     readonly staleTickets: readonly HostFacts[];
 }
 
@@ -68,7 +70,7 @@ export function planBootstrap(
 ): BootstrapDecision {
     const isOwn = (host: HostFacts): boolean =>
         partsOf(ticketOn(host)?.owner ?? "").stack === partsOf(inputs.owner).stack;
-    // Its etcd has started, so finishing the bootstrap creates nothing new.
+    // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
     if (responds(first) && isOwn(first) && hasEtcdLog(first)) {
         const keepsRunning =
             first.status.state === "answers" && others.some((host) => !responds(host) || holdsK0s(host));

@@ -29,12 +29,12 @@ export interface Course {
 export function toPlan(situation: RemovalSituation, course: Course): RemovePlan {
     const { seen, verdict, touchesHost, notes, resumes, doubt } = course;
     const node = nodeObject(situation);
-    const steps = withLeftNode(situation, course, node);
+    const steps = withStaleNodeDeleted(situation, course, node);
     const nodeStays = node !== undefined && !steps.deleteNode;
     return {
         kind: "remove",
         steps,
-        howToLeave: methodOf(situation, course),
+        howToLeave: leaveMethodOf(situation, course),
         member: verdict?.member,
         object: verdict?.object,
         node: steps.deleteNode ? node : undefined,
@@ -57,17 +57,18 @@ export function toPlan(situation: RemovalSituation, course: Course): RemovePlan 
 }
 
 /**
- * Also deletes the Node of a manually reset host, which mkectl's scenarios omit. It would stay NotReady and block later operations. A
- * Node whose Lease is still renewed may be alive on another machine.
+ * Adds the deletion of the Node if its kubelet is gone, as on a manually reset host. mkectl, MKE's installer, omits
+ * that step, but the Node would stay NotReady and block later operations. A Node whose Lease is still renewed may be
+ * alive on another machine.
  */
-function withLeftNode(
+function withStaleNodeDeleted(
     situation: RemovalSituation,
     { steps, doubt }: Course,
     node: NodeObject | undefined,
 ): RemoveSteps {
     if (node === undefined || doubt !== undefined) return steps;
-    const isOver = hasNoKubelet(situation.host, node) || !hasHeartbeat(node, situation.cluster);
-    return isOver ? { ...steps, deleteNode: true } : steps;
+    const isKubeletGone = hasNoKubelet(situation.host, node) || !hasHeartbeat(node, situation.cluster);
+    return isKubeletGone ? { ...steps, deleteNode: true } : steps;
 }
 
 /** True if the Node's own machine is reachable and has no k0s service, even if the Node still appears Ready. */
@@ -79,13 +80,16 @@ function mayBeTransient({ seen, verdict }: Course): boolean {
     return seen === undefined ? verdict?.passing === true : isPassing(seen);
 }
 
-/** A k0s that idles after a requested leave looks as if it were starting. The operation's record shows that waiting is pointless. */
+/**
+ * True if an earlier removal or rebuild of this node was interrupted. After leaving etcd, k0s idles and looks as if it
+ * were starting, but waiting for it is pointless.
+ */
 function hasInterruptedLeave(situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
     return record !== undefined && record.kind !== "add";
 }
 
-function methodOf(situation: RemovalSituation, { verdict, resumes }: Course): LeaveMethod {
+function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: Course): LeaveMethod {
     const member = verdict?.member;
     // An interrupted leave is finished directly instead of being delegated to k0s again.
     if (member === undefined || resumes !== undefined) return "member-remove";

@@ -1,6 +1,6 @@
 /**
- * Decides which files a controller's operation may copy in advance to the nodes that depend on it. Each node's own
- * operation checks again (safety.md 28).
+ * Decides which files (the k0s binary, image bundles) a controller's operation may copy in advance to the nodes that
+ * Pulumi will process after it. Each node's own operation repeats the checks (safety.md 28).
  */
 import type { HostFacts } from "../../model/host";
 import { bundlesOf } from "../../model/image-bundles";
@@ -15,7 +15,10 @@ import { holdsK0s } from "./bootstrap";
 import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
-/** The host key that is pinned in a node's state is not available to other nodes, so an impostor would receive these secrets. */
+/**
+ * True if copying to the node would send a password or other credentials without a configured `hostKey`. The key that
+ * is pinned in the node's own state is not available to other resources, so an impostor could receive them.
+ */
 export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs): boolean {
     const { hostKey, password, sudoPassword } = connection;
     const hasSecretUrl = hasCredentials(k0s.downloadUrl ?? "") || hasProxyCredentials(environment);
@@ -31,7 +34,10 @@ export interface Preparation {
     readonly change: VersionChange | undefined;
 }
 
-/** undefined if the host has no k0s service with the opt-in, or needs neither a new version nor image bundles. */
+/**
+ * Decides what to copy to a node ahead of its upgrade. Undefined if the host has no k0s service, the inputs request no
+ * in-place upgrade, or the node needs neither a new version nor image bundles.
+ */
 export function pendingUpgrade(
     host: HostFacts,
     inputs: NodeInputs,
@@ -68,7 +74,10 @@ export function mayReceiveEarly(host: HostFacts, inputs: NodeInputs, version: st
     return preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
 }
 
-/** The join measures the free disk space again, and must not be refused because of its own files. */
+/**
+ * True if the host still meets `minDiskMiB` after receiving `bytes`. Otherwise the copy would make its join fail the
+ * disk check.
+ */
 export function hasRoomForEarlyCopy({ diskFreeMiB }: HostFacts, { preflight }: NodeInputs, bytes: number): boolean {
     const { minDiskMiB } = preflight;
     return minDiskMiB === false || diskFreeMiB - bytes / 2 ** 20 >= minDiskMiB;

@@ -1,7 +1,7 @@
 import { etcdArgumentsProblem, type EtcdStep } from "../../model/etcd-upgrade";
 import { isOlder } from "../../model/k0s-version";
 
-/** What a controller's etcd runs now, and what it will start with. */
+/** A controller's running etcd, and the k0s configuration that its next start will use. */
 export interface ControllerEtcd {
     readonly address: string;
     /** Undefined if its etcd does not respond. */
@@ -10,7 +10,7 @@ export interface ControllerEtcd {
     readonly config: unknown;
 }
 
-/** What keeps these controllers from moving to the next minor version of etcd (safety.md 26). */
+/** Lists the reasons why these controllers cannot move to the next minor version of etcd (safety.md 26). */
 export function etcdUpgradeProblems(controllers: readonly ControllerEtcd[], step: EtcdStep): string[] {
     return controllers.flatMap(({ address, running, configPath, config }) => {
         const isTooOld = running !== undefined && isOlder(running.version, step.oldestEtcd);

@@ -1,4 +1,7 @@
-/** How a live preview accounts for the other steps of its run. */
+/**
+ * A live preview dry-runs each operation against the real cluster. This file accounts for the other steps of the same
+ * `pulumi up`, which may change the cluster first.
+ */
 import { shortList } from "../../basics/text";
 import { memberAt } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
@@ -32,7 +35,7 @@ export function clusterAfter(cluster: ClusterFacts, { removed, joined }: Members
         ...rest,
         members: [
             ...rest.members,
-            // Real member IDs are unsigned.
+            // Negative IDs mark the predicted members, because real IDs are unsigned.
             ...added.map((name, index) => ({ ...HEALTHY_VOTER, id: BigInt(-1 - index), name, peerHosts: [name] })),
         ],
         controlNodes: [
@@ -53,11 +56,14 @@ const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
 export interface Circumstances {
     /** Earlier steps whose effect on the cluster is not predicted, by resource name. */
     readonly after: readonly string[];
-    /** A delete that the engine runs after all creates and updates, including those that it has not shown yet. */
+    /**
+     * A delete that the engine runs after all creates and updates, including those that the preview has not reached
+     * yet.
+     */
     readonly runsLast?: boolean;
     /** The operation may not take place, or not with these settings. */
     readonly isTentative?: boolean;
-    /** Its `cluster` is unknown, and the stack's only known cluster was used instead. */
+    /** The resource's `cluster` input is unknown, and the stack's only known cluster was used instead. */
     readonly isClusterAssumed?: boolean;
     readonly isHostUnreachable?: boolean;
 }

@@ -21,7 +21,7 @@ export interface FutureNode {
     readonly copiesBinary?: boolean;
 }
 
-/** Refusals by the address of their host. */
+/** Pairs of a host's address and a reason why that host cannot join. */
 export type JoinRefusals = readonly (readonly [string, Refusal])[];
 
 /** Runs the checks that need only the host's facts. `version` and `k0sConfig` are the cluster's. */
@@ -45,7 +45,7 @@ function refuseHost({ host, inputs }: FutureNode, problems: readonly string[]): 
     return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
 }
 
-/** Each host that has the machine ID of an earlier one. */
+/** Refuses each host that has the machine ID of a different machine earlier in the list, as after cloning a disk. */
 export function clonesAmong(hosts: readonly HostFacts[]): JoinRefusals {
     return hosts.flatMap((host, at) => {
         const twin = hosts.slice(0, at).find((other) => other.machineId === host.machineId);
@@ -54,9 +54,12 @@ export function clonesAmong(hosts: readonly HostFacts[]): JoinRefusals {
     });
 }
 
-/** What the plans of the joins would refuse. `joiners`: controllers first, as they join. Each is compared with the nodes before it. */
+/**
+ * Predicts which of `joiners` could not join the cluster that `first` bootstraps. They must be listed in join order,
+ * controllers first, because each is checked for conflicts with the nodes before it.
+ */
 export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], version: string): JoinRefusals {
-    const own = joiners.flatMap((node, at) => {
+    const refusals = joiners.flatMap((node, at) => {
         const earlier = [first, ...joiners.slice(0, at)];
         return [
             refuseHost(node, platformProblems(node, version, first.inputs.k0sConfig)),
@@ -65,7 +68,7 @@ export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], 
             refuseTakenName(node, earlier),
         ].flatMap((refusal) => (refusal === undefined ? [] : [[node.host.address, refusal] as const]));
     });
-    return [...clonesAmong([first, ...joiners].map(({ host }) => host)), ...own];
+    return [...clonesAmong([first, ...joiners].map(({ host }) => host)), ...refusals];
 }
 
 /** Refuses a node that shares its machine ID, address or name with another node that has yet to join. */
@@ -93,15 +96,18 @@ export function addressOfNode({ host, inputs }: FutureNode): string {
 function refuseBinary(
     { host, inputs, copiesBinary }: FutureNode,
     first: HostFacts,
-    clusters: string,
+    clusterVersion: string,
 ): Refusal | undefined {
-    const { version = clusters } = inputs.k0s;
-    const problems = joinVersionProblems({ kind: kindOf(inputs.role), version }, clusters);
+    const { version = clusterVersion } = inputs.k0s;
+    const problems = joinVersionProblems({ kind: kindOf(inputs.role), version }, clusterVersion);
     if (problems.length > 0) return { ...refuse(problems.join("; "), []), advice: "Correct `k0s.version`." };
     return copiesBinary === true && host.binary?.version !== version ? refuseOtherArchitecture(host, first) : undefined;
 }
 
-/** A worker's address is only a guess unless it is specified, and may be that of a bridge which every host has. */
+/**
+ * Refuses a node that has the machine or address of an earlier node. A worker's address is compared only if
+ * `privateAddress` specifies it: a guessed address may be that of a bridge which every host has.
+ */
 function refuseAddress(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
     const { host, inputs } = node;
     const peer = peerAddressOf(host, inputs);

@@ -4,7 +4,10 @@ import { type Versions, versionConflicts, unfinishedPlans } from "../host/compon
 import { refuse, type Refusal } from "./refusal";
 import { START_ONLY_WITH_DATA } from "../../model/start-advice";
 
-/** Each guard checks the facts that are present: the host's at every decision, the versions under the lock. */
+/**
+ * A guard passes if its facts are absent. Callers supply `host` for every plan, and `versions` while they hold the
+ * lock.
+ */
 export interface GuardFacts {
     readonly host?: HostFacts | undefined;
     readonly versions?: Versions;

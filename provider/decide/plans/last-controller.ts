@@ -46,9 +46,10 @@ export function planEndOfCluster(
 }
 
 /**
- * True if the removal of the last controller was interrupted during its reset: the marker on the machine in state records the
- * cluster's destruction, and k0s is neither running nor startable. Only the host's cleanup remains. A startable k0s is started
- * instead, because its cluster may have continued and gained other controllers.
+ * True if the removal of the last controller was interrupted during its reset: the host is the machine in state, its
+ * ownership marker file records the cluster's destruction, and k0s is neither running nor startable. Only the host's
+ * cleanup remains. A startable k0s is started instead, because its cluster may have continued and gained other
+ * controllers.
  */
 export function isAfterEnd(host: HostFacts, known: KnownController): boolean {
     const { clusterId, machineId, token } = known;
@@ -66,8 +67,8 @@ export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "
 }
 
 /**
- * Decides whether to reset a node whose cluster was destroyed. Ownership must be proven (safety.md 4). The marker survives `k0s
- * reset`, so the host is also checked for a cluster that was installed since.
+ * Decides whether to reset a node whose cluster was destroyed. Ownership must be proven (safety.md 4). The host's
+ * ownership marker file survives `k0s reset`, so the host is also checked for a cluster that was installed since.
  */
 export function planAfterEnd(
     host: HostFacts,

@@ -11,8 +11,9 @@ import type { Succession } from "./predecessors";
 import { type Refusal, refuse } from "./refusal";
 
 /**
- * Workers cannot move to a new minor version while an older API server runs. Pulumi deletes last, and shows the state of a deleted entry
- * of `hosts` only to that delete, so its controller cannot be removed earlier (safety.md 26).
+ * Refuses a run that both deletes a controller from `hosts` and upgrades workers beyond that controller's minor
+ * version, because a kubelet must not be newer than any API server. The controller cannot be removed first: Pulumi runs
+ * deletes last, and the provider receives a deleted resource's state only in that call (safety.md 26).
  */
 export function refuseLateRemovals(
     component: Pick<NonNullable<Succession["component"]>, "prefix" | "hosts">,

@@ -20,8 +20,9 @@ export interface KnownController {
 export type LoneStart = { readonly kind: "start" | "wait" };
 
 /**
- * Decides whether to start a controller when no other controller is available (safety.md 13). Without its data it would create a new
- * cluster with the same CA, so its machine ID, its marker and its database's member ID must all match the state.
+ * Decides whether to start a controller when no other controller is available (safety.md 13). Without its data it would
+ * create a new cluster with the same CA, so its machine ID, its ownership marker file and its database's member ID must
+ * all match the state.
  */
 export function planLoneStart(host: HostFacts, known: KnownController): LoneStart | Refusal {
     const busy = checkGuards({ host });
@@ -31,13 +32,13 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     if (why !== undefined) {
         // A running controller with a custom data directory has its data, and may have peers.
         const isElsewhere = etcdElsewhere(host.data) !== undefined;
-        if (isActive && isElsewhere) return withOthers(why);
+        if (isActive && isElsewhere) return refuseWithoutQuorum(why);
         const refusal = refuse(why, [], "lone-controller");
         return host.data.etcdDatabase || isElsewhere ? refusal : { ...refusal, advice: RESTORE_LONE_CONTROLLER };
     }
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
-    return withOthers("k0s is running on it, but its cluster is unavailable");
+    return refuseWithoutQuorum("k0s is running on it, but its cluster is unavailable");
 }
 
 /** Whether the program allows destroying the cluster of a controller that `planLoneStart` refused to start (safety.md 24). */
@@ -46,7 +47,7 @@ export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { to
 }
 
 /** The controller probably needs other members for quorum, so its data must not be abandoned. */
-function withOthers(why: string): Refusal {
+function refuseWithoutQuorum(why: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +
         START_ONLY_WITH_DATA;

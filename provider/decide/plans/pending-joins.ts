@@ -8,8 +8,9 @@ import type { Facts, Plan } from "../tasks/facts";
 import { withoutNodes } from "./predecessors";
 
 /**
- * Holds back the restart of one of two voters if the program declares a third: the restart would stop etcd, and a failed start would
- * leave no API through which to repair it (safety.md 8). `plan`: the plan that restarts the controller.
+ * Returns a reason to postpone a controller's restart if etcd has two voters and the program declares a third that has
+ * yet to join. The restart would cost etcd its quorum, and a failed start would leave no API through which to repair it
+ * (safety.md 8).
  */
 export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): string | undefined {
     const cluster = withoutNodes(facts.cluster, removeFirst);

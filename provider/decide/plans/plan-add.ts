@@ -35,22 +35,24 @@ import { usesGoneController } from "./stranded";
 import { isOwnMember } from "../state/whose-member";
 
 /**
- * Plans a join or an adoption, or refuses it. Checks, in order: role, second cluster, scenario, verdict, matrix cell, ownership, names
- * and addresses, quorum. If the cell refuses, an interrupted operation that explains the state is resumed instead.
+ * Plans a join or an adoption, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a
+ * cell of the decision table in docs/node-matrix.md. If that cell refuses, an interrupted operation that explains the
+ * state is resumed instead. Wrong roles and separate etcd clusters are checked first; ownership, names, addresses and
+ * quorum last.
  */
 export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const wrong = refuseWrongHost(situation);
     if (wrong !== undefined) return wrong;
-    const seen = look(situation);
-    if (!("scenario" in seen)) return seen;
-    const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
+    const classified = look(situation);
+    if (!("scenario" in classified)) return classified;
+    const course = refuseUnlisted(situation, classified) ?? chooseCourse(situation, classified);
     if ("what" in course) return refuseMovedController(situation.host, situation.cluster) ?? course;
     return (
-        refuseHungEtcd(situation, seen) ??
+        refuseHungEtcd(situation, classified) ??
         refuseJoin(situation, course) ??
         refuseConflicts(situation, course) ??
         refuseQuorum(situation, course) ??
-        toPlan(situation, seen, course)
+        toPlan(situation, classified, course)
     );
 }
 
@@ -61,18 +63,19 @@ interface Course {
     readonly resumes?: OperationRecord;
 }
 
-function chooseCourse(situation: AddSituation, seen: Look): Course | Refusal {
-    const cell = cellFor(seen.scenario.scenario, seen.verdict?.verdict, kindOf(situation.role), "add");
+function chooseCourse(situation: AddSituation, classified: Look): Course | Refusal {
+    const cell = cellFor(classified.scenario.scenario, classified.verdict?.verdict, kindOf(situation.role), "add");
     const record = recordFor(situation);
     if (cell.action.kind === "add")
-        return continueJoin(situation, seen, cell.action.steps, record ?? afterRestore(situation));
-    const resumed = record === undefined ? undefined : resume(situation, seen, record);
-    return resumed ?? refuseCell(cell, seen);
+        return continueJoin(situation, classified, cell.action.steps, record ?? afterRestore(situation));
+    const resumed = record === undefined ? undefined : resume(situation, classified, record);
+    return resumed ?? refuseCell(cell, classified);
 }
 
 /**
- * This resource's interrupted operation on the machine. The lock's record has only an address, which may have been reassigned, so an
- * installation is resumed or rolled back only if its ownership is proven (safety.md 4).
+ * Finds this resource's interrupted operation on the machine. The lock's Lease identifies the host only by an address,
+ * which may have been reassigned, so an installation is resumed or rolled back only if its ownership is proven
+ * (safety.md 4).
  */
 function recordFor(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
@@ -80,7 +83,10 @@ function recordFor(situation: AddSituation): OperationRecord | undefined {
     return isOwn || !holdsK0s(host) ? interruptedOperation(situation) : undefined;
 }
 
-/** A restored controller is finished like an interrupted join, which copies the program's files. It is never rolled back. */
+/**
+ * Treats a controller that `pulumi-mke restore` created as an interrupted join, because finishing a join copies the
+ * program's files to the host. The controller is never rolled back.
+ */
 function afterRestore({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
     if (!isRestored(host, cluster.helper.clusterId)) return undefined;
     return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
@@ -93,13 +99,13 @@ function holdsK0s(host: HostFacts): boolean {
 /** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
 function continueJoin(
     situation: AddSituation,
-    seen: Look,
+    classified: Look,
     steps: AddSteps,
     record: OperationRecord | undefined,
 ): Course {
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
     if (hasLostApiServer(situation)) return startOver(situation, record);
-    const rest = restOfJoin(situation, seen);
+    const rest = restOfJoin(situation, classified);
     return rest === undefined ? { steps } : { steps: rest, resumes: record };
 }
 
@@ -116,11 +122,11 @@ function hasLostApiServer(situation: AddSituation): boolean {
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
-function resume(situation: AddSituation, seen: Look, record: OperationRecord): Course | undefined {
-    if (isOfAnotherCluster(seen.scenario.scenario)) return undefined;
-    const removed = record.kind === "add" ? undefined : afterRemoval(situation, seen, record);
+function resume(situation: AddSituation, classified: Look, record: OperationRecord): Course | undefined {
+    if (isOfAnotherCluster(classified.scenario.scenario)) return undefined;
+    const removed = record.kind === "add" ? undefined : afterRemoval(situation, classified, record);
     if (removed !== undefined || record.kind === "remove") return removed;
-    return situation.role === "worker" ? startOver(situation, record) : afterJoin(situation, seen, record);
+    return situation.role === "worker" ? startOver(situation, record) : afterJoin(situation, classified, record);
 }
 
 /** The interrupted removal has already reset the host. Only the removed member's EtcdMember remains. */
@@ -131,24 +137,27 @@ function afterRemoval(situation: AddSituation, { verdict }: Look, record: Operat
 }
 
 /** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
-function afterJoin(situation: AddSituation, seen: Look, record: OperationRecord): Course | undefined {
-    // Scenario 9 computes no verdict for the matrix, yet a half-done join may have left a member.
-    const verdict = seen.verdict ?? verdictOf(situation);
+function afterJoin(situation: AddSituation, classified: Look, record: OperationRecord): Course | undefined {
+    // A host without a readable CA (scenario 9) has no verdict yet, but a partial join may have left a member.
+    const verdict = classified.verdict ?? verdictOf(situation);
     if (verdict.member === undefined)
         return verdict.verdict === "VerdictClean" ? startOver(situation, record) : undefined;
-    if (wasThereBefore(record, verdict.member) || isTaken(verdict.member, situation)) return undefined;
+    if (wasThereBefore(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
     if (isStarted && unitOf(situation.host) !== undefined) {
-        // In scenario 9 the installation cannot be trusted and makes no progress by itself, so it is not resumed.
-        const rest = restOfJoin(situation, seen);
+        // The member has started, and the host has its database and service, so the join can continue.
+        const rest = restOfJoin(situation, classified);
         return rest === undefined ? undefined : { steps: rest, resumes: record };
     }
     const { undo, ...course } = startOver(situation, record);
     return { ...course, undo: { ...undo, member: verdict.member } };
 }
 
-/** A started member is resumed or rolled back only if its ownership is proven, because the address may have been reassigned. */
-function isTaken(member: Member, situation: AddSituation): boolean {
+/**
+ * True if the member has started and is not proven to be this resource's. Its address may have been reassigned, so it
+ * is neither resumed nor rolled back.
+ */
+function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
     return (
         member.name !== "" &&
         markerOf(situation.host)?.owner !== situation.inputs.owner &&
@@ -167,7 +176,7 @@ function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: Look): Refusa
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
-/** Applies only to a new resource. A node that is already in the state is rebuilt. */
+/** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
 function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
@@ -179,14 +188,14 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal
 function refuseConflicts(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const owned = ownershipOf(situation);
-    // A blank host has nothing to adopt, but a foreign marker still shows that another resource claims it.
-    const matters = steps.kind !== "join" || owned.whose === "other";
-    if (matters && owned.decision === "refuse") return refuseOwner(owned);
+    // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
+    const needsOwnership = steps.kind !== "join" || owned.whose === "other";
+    if (needsOwnership && owned.decision === "refuse") return refuseOwner(owned);
     const misnamed = steps.kind === "restart" ? refuseOtherName(situation) : undefined;
     if (misnamed !== undefined) return misnamed;
     const collisions = [
         ...nameCollisions(host, cluster, nodeName),
-        ...(steps.kind === "join" ? copiedFrom(situation) : []),
+        ...(steps.kind === "join" ? cloneCollisions(situation) : []),
     ];
     if (collisions.length > 0) return refuse(`the name ${nodeName} is taken`, collisions, "name-taken");
     const unfit = steps.kind === "join" ? refuseUnfit(situation, undo) : undefined;
@@ -209,7 +218,7 @@ function refuseOwner({ why, advice }: AddPlan["ownership"]): Refusal {
 }
 
 /** A cloned disk has the same host name and machine ID, so a Node at another address belongs to the original machine. */
-function copiedFrom({ host, cluster, nodeName, state }: AddSituation): string[] {
+function cloneCollisions({ host, cluster, nodeName, state }: AddSituation): string[] {
     const node = nodeOf(host, cluster, nodeName);
     if (node === undefined || node.addresses.length === 0) return [];
     if (shareAddress(node.addresses, addressesOf(host))) return [];
@@ -255,20 +264,21 @@ function refuseQuorum(situation: AddSituation, { steps, undo }: Course): Refusal
     return permission.isLimit ? { ...refusal, stands: true } : refusal;
 }
 
-function toPlan(situation: AddSituation, seen: Look, { steps, undo, resumes }: Course): AddPlan {
+function toPlan(situation: AddSituation, classified: Look, { steps, undo, resumes }: Course): AddPlan {
     return {
         kind: "add",
         steps,
-        scenario: seen.scenario.scenario,
-        verdict: seen.verdict,
+        scenario: classified.scenario.scenario,
+        verdict: classified.verdict,
         ownership: ownershipOf(situation),
-        // Only a bootstrap or a restore records no members. Both always end as a resumed join, without any interruption.
+        // `baseline` lists the etcd members from before the operation. It is empty only for a bootstrap or a restore,
+        // which always finish as a resumed join, so there is no interruption to report.
         notes:
             resumes === undefined || resumes.baseline.length === 0
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
         // A join that is to be rolled back can still progress only while k0s is starting.
-        lookAgain: undo === undefined ? isPassing(seen) : seen.scenario.passing,
+        lookAgain: undo === undefined ? isPassing(classified) : classified.scenario.passing,
         ...defined({ undo, resumes }),
     };
 }

@@ -5,8 +5,9 @@ import type { LeaveAlone, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
 /**
- * Checks ownership before a removal (safety.md 6). A node that a newer resource of this stack has claimed is left alone, and one with
- * another owner is refused. A matching token proves ownership even if the owner was renamed.
+ * Checks ownership before a removal (safety.md 6). A node that a newer resource of this stack has claimed is left
+ * alone, and one with another owner is refused. A matching token (the random ID that each create writes to the host and
+ * the Node) proves ownership even if the owner was renamed.
  */
 export function checkClaim(
     situation: RemovalSituation,

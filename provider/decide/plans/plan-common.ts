@@ -26,8 +26,8 @@ import { checkRole } from "../state/role";
 import { isOfAnotherCluster, type ScenarioReport, scenarioOf } from "../state/scenario";
 
 /**
- * The first checks of every plan: the host's role (safety.md 3), its directories (15) and its etcd cluster (2). A host with another
- * cluster's CA is left to the matrix, which refuses it in every cell.
+ * The first checks of every plan: the host's role (safety.md 3), its directories (15) and its etcd cluster (2). A host
+ * with another cluster's CA is left to the decision table (the matrix, docs/node-matrix.md), which always refuses it.
  */
 export function refuseWrongHost(
     situation: Pick<AddSituation, "role" | "host" | "cluster" | "targetEtcd">,
@@ -51,11 +51,15 @@ function refuseSecondCluster({
     }
     if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
     const missing = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
-    // The two were read at different times, and the helper may have left etcd in between.
+    // Recheck before failing: the helper (the controller through which the cluster was read) may have left etcd between
+    // the two reads.
     return refuse("the host's etcd belongs to a separate cluster", [found, missing], "second-cluster", true);
 }
 
-/** The scenario and verdict of a reachable host. */
+/**
+ * The classification of a reachable host: the state of k0s and its Node (scenario), and of its etcd membership
+ * (verdict).
+ */
 export interface Look {
     readonly scenario: ScenarioReport;
     /** Undefined unless the scenario requires a verdict. */
@@ -118,7 +122,10 @@ export function refuseCell(cell: Cell, { scenario, verdict }: Look): Refusal {
     );
 }
 
-/** The verdict's own runbook section selects by address or name, which would be ambiguous here. */
+/**
+ * The runbook sections for a host that matches several members or EtcdMembers. The usual sections select by address or
+ * name, which would be ambiguous.
+ */
 const TOPIC_OF_SEVERAL: Readonly<Record<NonNullable<VerdictReport["several"]>, Topic>> = {
     members: "ghost-member",
     objects: "unknown-state",
@@ -153,8 +160,9 @@ export function topicOf({
 }
 
 /**
- * This resource's interrupted membership change, from the marker or the lock (safety.md 11). Records of reinstalls and upgrades are
- * skipped: they explain no membership state, and must not hide a record that does.
+ * This resource's interrupted membership change, as recorded in the host's marker file or the lock's Lease
+ * (safety.md 11). Records of reinstalls and upgrades are skipped: they explain no membership state, and must not hide a
+ * record that does.
  */
 export function interruptedOperation(search: RecordSearch): OperationRecord | undefined {
     return recordsOf(search).find(isOfMembership);
@@ -169,7 +177,7 @@ type RecordSearch = Pick<RemovalSituation, "host" | "record" | "peerAddress" | "
     readonly inputs: Pick<PlanInputs, "owner" | "host">;
 };
 
-/** The marker's record comes before the lock's. */
+/** This resource's unfinished operations on the host: first from the host's marker file, then from the lock's Lease. */
 function recordsOf({ host, record, inputs, peerAddress, state }: RecordSearch): OperationRecord[] {
     const marker = host === undefined ? undefined : markerOf(host);
     const isOurs = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);

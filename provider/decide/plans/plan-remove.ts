@@ -37,8 +37,10 @@ import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "./refusal";
 import { accessWithout, strandedWorkers } from "./stranded";
 
 /**
- * Plans a removal, or refuses it. Checks, in order: ownership, machine, role, second cluster, scenario, verdict, matrix cell, quorum,
- * stranded workers. If the cell refuses, an interrupted operation that explains the state is resumed instead.
+ * Plans a removal, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a cell of the
+ * decision table in docs/node-matrix.md. If that cell refuses, an interrupted operation that explains the state is
+ * resumed instead. Ownership, machine, role and etcd cluster are checked first; quorum and the workers' API access
+ * last.
  */
 export function planRemove(situation: RemovalSituation): RemovePlan | LeaveAlone | Refusal {
     const claim = checkClaim(situation, nodeObject(situation));
@@ -55,9 +57,9 @@ function fromHost(situation: RemovalSituation & AddSituation): Course | Refusal 
     if (!("scenario" in seen)) return seen;
     const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
     if ("what" in course) return course;
-    const certain =
+    const checked =
         refuseTaken(situation, course) ?? skipResetIfInDoubt(situation, skipHostUnlessOwned(situation, course));
-    return "what" in certain ? certain : refuseCleaning(situation, certain);
+    return "what" in checked ? checked : refuseCleaning(situation, checked);
 }
 
 function refuseTaken(situation: AddSituation, { steps, verdict }: Course): Refusal | undefined {
@@ -106,7 +108,8 @@ function resume(
     if (situation.role === "worker") {
         return { verdict: undefined, steps: { ...base, leave: "none", deleteObject: false } };
     }
-    // Scenario 9 computes no verdict for the matrix, yet an interrupted operation may have left a member.
+    // A host without a readable CA (scenario 9) has no verdict yet, but an interrupted operation may have left a
+    // member.
     const verdict = computed ?? verdictOf(situation);
     const etcd = explainedBy(record, verdict);
     return etcd === undefined ? undefined : { verdict, steps: { ...base, ...etcd } };
@@ -145,17 +148,19 @@ function withoutHost(course: Course, note: string): Course {
 function fromCluster(situation: RemovalSituation): Course | Refusal {
     const { host, role, cluster } = situation;
     // Another machine may have the address now, and its facts do not apply to the original node.
-    const alone = { ...situation, host: undefined };
-    const verdict = verdictOf(alone);
-    const stranger = refuseForeignMember(situation, verdict);
-    const member = role === "worker" || stranger !== undefined ? undefined : verdict.member;
-    const life = lifeOf({ node: nodeObject(alone), member }, cluster);
-    // A node that joined at the same address after the restore has a member or a Node, and needs its own permission.
-    const isSettled = verdict.member === undefined && nodeObject(alone) === undefined && wasLostInRestore(situation);
+    const clusterOnly = { ...situation, host: undefined };
+    const verdict = verdictOf(clusterOnly);
+    const foreignMemberRefusal = refuseForeignMember(situation, verdict);
+    const member = role === "worker" || foreignMemberRefusal !== undefined ? undefined : verdict.member;
+    const life = lifeOf({ node: nodeObject(clusterOnly), member }, cluster);
+    // A host that was declared gone during a restore needs no further permission to be removed. That does not extend to
+    // a node that has since joined at its address, which would have a member or a Node.
+    const isDeclaredGone =
+        verdict.member === undefined && nodeObject(clusterOnly) === undefined && wasLostInRestore(situation);
     const course =
-        (isSettled ? undefined : refuseUnreachable(situation, life)) ??
-        stranger ??
-        courseWithoutHost(alone, verdict, life);
+        (isDeclaredGone ? undefined : refuseUnreachable(situation, life)) ??
+        foreignMemberRefusal ??
+        courseWithoutHost(clusterOnly, verdict, life);
     if ("what" in course) return course;
     const why =
         host === undefined
@@ -166,17 +171,18 @@ function fromCluster(situation: RemovalSituation): Course | Refusal {
 
 /** The member at the node's address may now belong to another node. */
 function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
-    if (member === undefined) return refuseNamesake(situation);
+    if (member === undefined) return refuseSameNameMember(situation);
     if (situation.role !== "worker") return refuseOthersMember(situation, member, evidence);
     const isOthers = isOfAnotherMachine(member, situation);
     return isOthers ? undefined : refuse("the resource is a worker, the host is not", evidence, "wrong-role");
 }
 
 /**
- * Earlier releases stored no member ID if `host` differed from the peer address. A matching name does not prove ownership (safety.md
- * 5), but is reason enough to refuse rather than leave a member behind.
+ * Refuses if the state has no member ID and etcd lists a member with the node's name. Earlier releases stored no ID if
+ * `host` differed from the peer address. The name does not prove ownership (safety.md 5), but continuing could leave
+ * the member behind.
  */
-function refuseNamesake({ role, state, cluster, nodeName }: RemovalSituation): Refusal | undefined {
+function refuseSameNameMember({ role, state, cluster, nodeName }: RemovalSituation): Refusal | undefined {
     if (role === "worker" || state?.memberId !== undefined) return undefined;
     const namesake = cluster.members.find(({ name }) => name.toLowerCase() === nodeName);
     if (namesake === undefined) return undefined;
@@ -202,14 +208,14 @@ function refuseOthersMember(
 }
 
 /**
- * Treats an unreachable host as scenario 6, without the steps on the host. Only a live node is drained first, because the leave stops
- * its kubelet and with it the pods (safety.md 4).
+ * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. Only a live
+ * node is drained first, because the leave stops its kubelet and with it the pods (safety.md 4).
  */
 function courseWithoutHost(situation: RemovalSituation, verdict: VerdictReport, { life }: Life): Course | Refusal {
     const cell = cellFor(6, verdict.verdict, kindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
-    const judged = situation.role === "worker" ? undefined : verdict;
-    const course = { seen: undefined, verdict: judged, touchesHost: false, notes: [] };
+    const controllerVerdict = situation.role === "worker" ? undefined : verdict;
+    const course = { seen: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
     if (cell.action.kind === "remove") {
         const node = nodeObject(situation);
         const drain = node !== undefined && (node.ready || hasHeartbeat(node, situation.cluster));

@@ -43,12 +43,12 @@ export interface TurnPlan {
     readonly upgrade: Upgrade | undefined;
     readonly maintenance: Maintenance | undefined;
     readonly sequence: Sequence;
-    /** The program asks for the disruption, so it can wait. A repair never waits. */
+    /** The disruption comes from a change to the program, so it may be postponed. A repair is never postponed. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
     /** An earlier run changed the node, and its health checks have not passed since. */
     readonly resumes: boolean;
-    /** The node's unfinished maintenance is postponed, so the node keeps its cordon and its record. */
+    /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
     readonly staysOpen: boolean;
     readonly blockers: readonly Problem[];
     readonly warnings: readonly string[];
@@ -85,7 +85,7 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     };
 }
 
-/** True if the turn has an upgrade or a maintenance, or what is left of one. */
+/** True if the plan starts or finishes an upgrade or a maintenance. */
 export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
     return upgrade !== undefined || maintenance !== undefined;
 }
@@ -101,7 +101,10 @@ function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): bo
     return !postponesMaintenance && (upgrade !== undefined || isSettled(situation) || mayFix);
 }
 
-/** Changed settings are checked later, because only the files on the host show whether they need a restart. */
+/**
+ * Refuses a restart on a renamed host, and a reboot that could not be verified. Changed settings are checked later,
+ * because only the files on the host show whether they need a restart.
+ */
 function refuseDisruption(
     situation: TurnSituation,
     upgrade: Upgrade | undefined,

@@ -20,7 +20,9 @@ export interface AddSituation extends ApiAccess {
     readonly state?: KnownNode;
     /** The cluster that the target's etcd serves. Undefined if it is proven not to be running (safety.md 2). */
     readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
-    /** Record found in the lock, in addition to the one in the host's marker (safety.md 11). */
+    /**
+     * An unfinished operation that the lock's Lease records. The host's marker file may record one too (safety.md 11).
+     */
     readonly record?: OperationRecord | undefined;
     readonly inputs: PlanInputs;
     /** A new resource: with `adopt: "required"` its host must be a node already. */
@@ -33,7 +35,10 @@ export type RemovalSituation = Omit<AddSituation, "host"> & {
     readonly host: HostFacts | undefined;
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
     readonly otherHostKey?: string;
-    /** Tokens that creates of this process wrote: a newer owner of the node that this delete must leave alone. */
+    /**
+     * The ownership tokens that this process's creates have written. A node with such a token, other than this
+     * resource's own, has a new owner, and the delete must leave it alone.
+     */
     readonly tokensOfThisProcess?: readonly string[];
 };
 
@@ -58,7 +63,10 @@ export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | 
 };
 
 interface Decision {
-    /** Undefined if the host is unreachable or is a different machine. */
+    /**
+     * The host's state, as numbered in the decision table (docs/node-matrix.md). Undefined if the host is unreachable
+     * or is a different machine.
+     */
     readonly scenario: Scenario | undefined;
     readonly verdict: VerdictReport | undefined;
     /** Log messages about skipped stages and about steps that are left to the user. */

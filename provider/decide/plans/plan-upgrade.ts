@@ -80,8 +80,8 @@ export function upgradeProblem(
     if (cluster.mke)
         return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
     const older = inputs.role === "worker" ? [] : controllerVersions(cluster).filter((one) => isOlder(one, target));
-    const [path] = [from, ...older].flatMap((version) => upgradePathProblem(version, target, inputs) ?? []);
-    if (path !== undefined) return path;
+    const [pathProblem] = [from, ...older].flatMap((version) => upgradePathProblem(version, target, inputs) ?? []);
+    if (pathProblem !== undefined) return pathProblem;
     const unknown = cluster.members.find(
         (one) => one.health === "healthy" && versionOfMember(one, cluster) === undefined,
     );

@@ -17,17 +17,20 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "../stat
 import { leaveWasOurs } from "../state/etcd-verdict";
 import type { Refusal } from "./refusal";
 
-/** A node that is about to join, and what the current program asks for. */
+/** A joining node, and the facts that identify its predecessors: the old nodes that it replaces. */
 export interface Succession {
     readonly kind: NodeKind;
     readonly owner: string;
     readonly lifecycle: Lifecycle;
-    /** Its `onUnreachable` permits removals. */
+    /** The joining node's `onUnreachable` permits removing a node whose host is unreachable. */
     readonly isPermitted: boolean;
     readonly component?: {
         readonly prefix: string;
         readonly hosts: readonly ListedHost[];
-        /** Of a control plane: the listed addresses that are not known to be untargeted. Default: all. */
+        /**
+         * For a control plane: the addresses in `hosts`, except those that a targeted run is known to skip. Default:
+         * all.
+         */
         readonly hostsInRun?: readonly string[];
         readonly isPermitted: boolean;
     };
@@ -43,11 +46,14 @@ export interface Succession {
 
 export interface Predecessor {
     readonly node: DepartingNode;
-    /** The user permits removing it without its host. */
+    /** The user permits removing the node even though its host is unreachable. */
     readonly isPermitted: boolean;
 }
 
-/** Nodes that appear to be down, and that the program has given up or whose hosts were erased (safety.md 25). Their removal still has to prove them dead. */
+/**
+ * Nodes that appear to be down, and that the program has dropped or replaced, or whose hosts were erased
+ * (safety.md 25). Their removal still has to prove them dead.
+ */
 export function predecessorsOf(succession: Succession, cluster: ClusterFacts): Predecessor[] {
     const { kind, replaced, kept, component, records } = succession;
     const isStored = ({ memberId, token }: DepartingNode): boolean =>
@@ -56,7 +62,7 @@ export function predecessorsOf(succession: Succession, cluster: ClusterFacts): P
     const wanted = [...kept, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
     const inferred = recorded
         .filter((node) => !isStored(node) && isDown(node, cluster))
-        .flatMap((node) => infer(node, succession, isErased(node, cluster)) ?? []);
+        .flatMap((node) => asPredecessor(node, succession, isErased(node, cluster)) ?? []);
     return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
         ({ node }) => isErased(node, cluster) || !shareAddress(addressesOf(node), wanted),
     );
@@ -72,7 +78,7 @@ function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
     return node === undefined || !hasHeartbeat(node, cluster);
 }
 
-function infer(recorded: RecordedNode, succession: Succession, erased: boolean): Predecessor | undefined {
+function asPredecessor(recorded: RecordedNode, succession: Succession, erased: boolean): Predecessor | undefined {
     const { owner, lifecycle, component, named } = succession;
     // If the old node's resource options were never recorded, assume that it inherited the same ones as its successor.
     const node = { ...recorded, owner: recorded.owner || owner, lifecycle: recorded.lifecycle ?? lifecycle };
@@ -144,14 +150,14 @@ export function withPredecessorAdvice(
         tried,
     }: { readonly cluster: ClusterFacts; readonly blocking: readonly Predecessor[]; readonly tried: readonly string[] },
 ): Refusal {
-    const adding = (more: string | undefined): Refusal =>
+    const withAdvice = (more: string | undefined): Refusal =>
         more === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${more}`.trim() };
     const alive = blocking.find(({ node }) => tried.includes(node.host));
     if (alive !== undefined)
-        return adding(`${alive.node.host} responds to SSH; to have it removed as dead, power it off.`);
-    if (succession.kind === "controller") return adding(adviceOnDeadControllers(succession, cluster));
+        return withAdvice(`${alive.node.host} responds to SSH; to have it removed as dead, power it off.`);
+    if (succession.kind === "controller") return withAdvice(adviceOnDeadControllers(succession, cluster));
     const unpermitted = blocking.filter(({ isPermitted }) => !isPermitted).map(({ node }) => node);
-    return unpermitted.length === 0 ? refusal : adding(permissionAdvice(unpermitted, succession));
+    return unpermitted.length === 0 ? refusal : withAdvice(permissionAdvice(unpermitted, succession));
 }
 
 /** The cluster as it will be once these nodes are removed. */

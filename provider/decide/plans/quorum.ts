@@ -43,7 +43,7 @@ export type LeaveMethod = "spec-leave" | "member-remove";
 export const RECOVER_OTHERS =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
-const BRING_BACK =
+const RECOVER_QUORUM =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
     `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
 /** Advice for the last controller, whose removal destroys the cluster. */
@@ -67,29 +67,32 @@ export function mayRemove(removal: MemberRemoval): Permission {
     if (!targetHealthy) {
         return healthy >= majority(voters)
             ? { ok: true }
-            : no(`${count(healthy, voters)}: etcd has no quorum to remove a member`, BRING_BACK);
+            : no(`${describeVoters(healthy, voters)}: etcd has no quorum to remove a member`, RECOVER_QUORUM);
     }
     const left = healthy - 1;
     if (left >= majority(voters - 1)) return { ok: true };
-    return no(`${count(healthy, voters)}: without this member etcd would lose its quorum`, RECOVER_OTHERS);
+    return no(`${describeVoters(healthy, voters)}: without this member etcd would lose its quorum`, RECOVER_OTHERS);
 }
 
 /** `minControllers` counts healthy controllers, so it never blocks the removal of one that is known to be unhealthy. */
 function belowMinimum(removal: MemberRemoval): Permission | undefined {
     const { voters, healthy, targetHealthy, targetUnknown = false, minControllers } = removal;
     if (!targetHealthy && !targetUnknown) return undefined;
-    const than = `would be left, fewer than cluster.minControllers (${minControllers})`;
+    const belowLimitText = `would be left, fewer than cluster.minControllers (${minControllers})`;
     if (voters - 1 < minControllers) {
         const advice =
             'To destroy an MkeControlPlane, first apply `onDestroy: "reset"` with `pulumi up`. ' +
             "To keep the cluster, add another controller first, or lower `cluster.minControllers`. For a host that was deleted from an MkeControlPlane, " +
             "run `pulumi up` without `--target`. Otherwise the stored limit applies: run `pulumi up` with the lower limit while the " +
             "resource is still in the program.";
-        return limit(`${counted(voters - 1, "controller")} ${than}`, advice);
+        return limit(`${counted(voters - 1, "controller")} ${belowLimitText}`, advice);
     }
     const left = healthy - (targetHealthy ? 1 : 0);
     return left < minControllers
-        ? no(`${counted(left, "healthy controller")} ${than}`, `${RECOVER_OTHERS} Or lower \`cluster.minControllers\`.`)
+        ? no(
+              `${counted(left, "healthy controller")} ${belowLimitText}`,
+              `${RECOVER_OTHERS} Or lower \`cluster.minControllers\`.`,
+          )
         : undefined;
 }
 
@@ -104,7 +107,7 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
     if (unstarted > 0) return no("an etcd member was added and never started", END_JOIN);
     if (learners > 0) return no("an etcd member is still a learner", END_JOIN);
     if (healthy < voters)
-        return no(`${count(healthy, voters)}; all must be healthy to add a controller`, RECOVER_OTHERS);
+        return no(`${describeVoters(healthy, voters)}; all must be healthy to add a controller`, RECOVER_OTHERS);
     return { ok: true };
 }
 
@@ -114,9 +117,9 @@ export function outlivesOne({ voters, healthy }: Pick<MemberRemoval, "voters" | 
 }
 
 /**
- * Lets k0s remove the member only if that is known to be safe (safety.md 10): the target is a healthy voter with an EtcdMember, and
- * quorum holds even if it stops before its removal is committed, which rules out two voters. In era A, k0s removes by name and never
- * retries, so the member is always removed by ID.
+ * Lets k0s remove the member only if that is known to be safe (safety.md 10): the target is a healthy voter with an
+ * EtcdMember, and quorum holds even if it stops before its removal is committed, which rules out two voters. Older k0s
+ * releases (era A) remove by name and never retry, so there the member is always removed by ID.
  */
 export function howToLeave(
     removal: Omit<MemberRemoval, "minControllers"> & { readonly era: Era; readonly hasObject: boolean },
@@ -126,7 +129,7 @@ export function howToLeave(
     return live && era !== "A" && outlivesOne({ voters, healthy }) ? "spec-leave" : "member-remove";
 }
 
-function count(healthy: number, voters: number): string {
+function describeVoters(healthy: number, voters: number): string {
     return `${healthy} of ${voters} voting members are healthy`;
 }
 

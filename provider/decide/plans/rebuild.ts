@@ -8,7 +8,7 @@ import { planRemove } from "./plan-remove";
 import type { LeaveAlone, RemovalSituation, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
-/** What a rebuild removes before its join. */
+/** A rebuild removes a node from the cluster and joins its host again. This is the plan for the removal. */
 export interface RebuildRemoval {
     readonly removal: RemovePlan;
     readonly removeFirst?: readonly DepartingNode[];

@@ -35,7 +35,6 @@ export const NOT_BEGUN_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 
-/** The error that a refusal ends an operation with. */
 export function refusedBy(refusal: Refusal, host: string): RefusedError {
     const { stage = "planning the operation", what, evidence, topic, advice, begun = false, saysAll } = refusal;
     const effect = saysAll === true ? undefined : unchanged(begun);

@@ -10,8 +10,8 @@ import { serverDrift } from "./stranded";
 import { taintDrift } from "../host/taints";
 
 /**
- * Checks the ownership markers and the Node's metadata. Applies only to an installed node, which could have another owner (safety.md
- * 6).
+ * Checks the host's ownership marker file and the Node's metadata for drift. Applies only to an installed node, which
+ * could have another owner (safety.md 6).
  */
 export function marksRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;

@@ -44,7 +44,7 @@ export interface RepairSituation {
     /** Only taints that pulumi-mke is known to have set can drift. */
     readonly taints: readonly string[];
     readonly waitFor?: "ready" | "registered" | undefined;
-    /** Only flags that the marker records can drift. */
+    /** A flag can drift only if the host's marker file records that pulumi-mke applied it. */
     readonly installFlags: readonly string[];
     /** Can drift only if the marker records that it was applied. */
     readonly environment: NodeInputs["environment"];

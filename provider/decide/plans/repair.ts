@@ -28,7 +28,10 @@ import { usesGoneController } from "./stranded";
 
 export type { Repair, RepairSituation } from "./repair-plan";
 
-/** What to do about a resource in state, by the rows of `REPAIRS`. */
+/**
+ * Finds the drift of an existing node, and selects its repair from the `REPAIRS` table by the state of the host
+ * (scenario) and of its etcd membership (verdict).
+ */
 export function repairFor(situation: RepairSituation): Repair {
     const { host, state, role, cluster, nodeName } = situation;
     if (isOtherMachine(host, state)) return forOtherMachine(situation, repairFor);
@@ -38,8 +41,8 @@ export function repairFor(situation: RepairSituation): Repair {
     if (scenario.kind === "refuse") return failingAs(scenario);
     const verdict = needsVerdict(scenario.scenario, kindOf(role)) ? verdictOf(situation) : undefined;
     const node = nodeRepair(situation, scenario.scenario, verdict);
-    const hopeless = failRenamed(situation, scenario.scenario, node);
-    if (hopeless !== undefined) return hopeless;
+    const renameFailure = failRenamed(situation, scenario.scenario, node);
+    if (renameFailure !== undefined) return renameFailure;
     const lookAgain = scenario.passing || verdict?.passing === true;
     const redirected = withRedirect(situation, scenario.scenario, { ...node, lookAgain });
     const settings = settingsRepair(situation, scenario.scenario);
@@ -58,11 +61,15 @@ function nodeRepair(
     const node = nodeOf(host, situation.cluster, situation.nodeName);
     const network = isInstalledHere(scenario) ? podNetworkDrift(host.podNetwork, node) : [];
     const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict), ...network];
-    // Every wait for a Node repairs its pod network first.
+    // The `wait-ready` action also repairs a stale pod network.
     const row = network.length > 0 && tableRow.action === "nothing" ? WAIT_READY : tableRow;
     if (record !== undefined && !isOfAnotherCluster(scenario)) {
         const begun = `an earlier operation on this node (${record.kind}) was interrupted`;
-        return { drift: [...drift, begun], uncordon: false, ...finishing(situation, row, record, { drift, verdict }) };
+        return {
+            drift: [...drift, begun],
+            uncordon: false,
+            ...actionAfterInterruption(situation, row, record, { drift, verdict }),
+        };
     }
     const action = drift.length === 0 ? "nothing" : actionOf(situation, row, verdict, kind);
     const { topic = "broken-installation" } = row;
@@ -76,7 +83,8 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
     const { host, role, installFlags, environment, files } = situation;
     const marker = markerOf(host);
     const lost = lostFlags(marker, host.units[kindOf(role)]?.args, installFlags);
-    const isBare = marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
+    const lacksEnvironment =
+        marker?.operation === undefined && missesEnvironment(marker, host.environment, environment);
     const interrupted = [
         ...(marker?.operation?.kind === "reinstall" ? [INTERRUPTED_SETTINGS] : []),
         ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
@@ -85,14 +93,14 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
     const drift = [
         ...(interrupted.length === 0 && awaitsProof(situation) ? [UNPROVEN_CHANGE] : interrupted),
         ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
-        ...(isBare ? ["the environment of the k0s service differs from the program"] : []),
+        ...(lacksEnvironment ? ["the environment of the k0s service differs from the program"] : []),
         ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
     return drift.length === 0 ? nothing : { ...nothing, drift, action: "adopt" };
 }
 
 /** An interrupted operation overrides the table. A join is finished, and so is a removal that has gone too far to be abandoned. */
-function finishing(
+function actionAfterInterruption(
     situation: RepairSituation,
     row: RepairRow,
     { kind }: OperationRecord,
@@ -114,7 +122,8 @@ function actionOf(
     const unit = unitOf(host);
     // A controller without its database would start a new cluster with the same CA.
     if (unit === undefined || (kind === "controller" && !host.data.etcdDatabase)) return "rebuild";
-    // The database belongs to the member in state, so starting it would not start a different member at this address.
+    // Fail if etcd lists a different member at this address than the state does: starting k0s would not bring that
+    // member back.
     const isOther =
         state.memberId !== undefined &&
         verdict?.member !== undefined &&
@@ -171,8 +180,9 @@ function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): s
 }
 
 /**
- * Extends the repair of a worker whose kubelet must use another controller: because the run is going to remove its own (safety.md 20),
- * or because that one is unhealthy or gone and the worker is down, so that waiting or restarting cannot help.
+ * Adds a switch to another API server to a worker's repair. That is needed if this run removes the controller that the
+ * kubelet uses (safety.md 20), or if the worker is down and that controller is unhealthy or gone, so that neither
+ * waiting nor restarting can help.
  */
 function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
     const { role, host, cluster, apiAccess, departing = [] } = situation;
@@ -183,7 +193,8 @@ function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Re
     const { hostname, port } = new URL(apiServer);
     const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };
     const isUnhealthy = memberAt(cluster.members, lostServer.host)?.health === "unhealthy";
-    // A node-local balancer starts only once k0s has reached a controller, and after a restore it knows none.
+    // The node-local load balancer starts only once k0s has reached a controller. After a restore, all the controllers
+    // that the worker knows may be gone.
     const unit = unitOf(host);
     const isStuck = apiAccess === "node-local" && unit !== undefined && isStarting(unit);
     const isLost =

@@ -5,7 +5,9 @@ import type { BackupFacts } from "../../model/restore";
 import { isController, markerOf, whichCluster } from "../state/identity";
 import type { ProbedNode, RestoreSituation, SurveyedNode } from "./restore-types";
 
-/** The marker's token on the target. */
+/**
+ * The token that a restore writes to the target host's ownership marker file, by which a rerun recognises its own work.
+ */
 export function restoreToken({ id }: BackupFacts): string {
     return `restore-${id.slice(0, 32)}`;
 }
@@ -14,7 +16,10 @@ export function isResumed({ target, backup }: RestoreSituation): boolean {
     return markerOf(target.host)?.token === restoreToken(backup);
 }
 
-/** The addresses of each controller that the file, the backup or a survivor knows, and that cannot be probed. */
+/**
+ * The addresses of each controller that cannot be probed, whether it is listed in the hosts file, in the backup or by a
+ * surviving controller.
+ */
 export function lostControllers({
     backup,
     target,
@@ -35,7 +40,10 @@ export function isProbed(node: SurveyedNode): node is ProbedNode {
     return node.host !== undefined;
 }
 
-/** An interrupted reset may have deleted the CA; it deletes the marker last. */
+/**
+ * True if the host belongs to the backup's cluster. An interrupted reset may have deleted the CA, so the marker file,
+ * which is deleted last, also counts.
+ */
 export function isOfCluster(host: HostFacts, backup: BackupFacts): boolean {
     const identity = whichCluster(host, backup);
     return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
@@ -46,7 +54,10 @@ export function existingHosts(situation: RestoreSituation): ProbedNode[] {
     return [...(isResumed(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
 }
 
-/** The controllers to fence. */
+/**
+ * The reachable controllers of the old cluster. The restore fences (stops and resets) them, so that they cannot serve a
+ * second cluster.
+ */
 export function survivors(situation: RestoreSituation): ProbedNode[] {
     const wasController = (host: HostFacts): boolean =>
         isController(host) ||

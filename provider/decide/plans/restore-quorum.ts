@@ -35,7 +35,10 @@ export function refuseServing(situation: RestoreSituation): Refusal | undefined 
     };
 }
 
-/** Fencing stops the service, and resets only a host that is provably of this cluster. */
+/**
+ * Refuses if an old controller cannot be fenced, that is, stopped and reset. Stopping requires k0s to run as a service,
+ * and resetting requires proof that the host belongs to this cluster.
+ */
 export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefined {
     const { backup, gone } = situation;
     const all = existingHosts(situation);

@@ -6,7 +6,7 @@ import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/re
 /** `quorum`: it served a linearizable request. `no-quorum`: it reported no leader, or its port is closed. Otherwise, why it is unknown. */
 export type EtcdState = "quorum" | "no-quorum" | { readonly unknown: string };
 
-/** A host of the file, or the one to restore on. */
+/** A host that is listed in the hosts file, or the host on which the backup is restored. */
 export interface SurveyedNode {
     readonly inputs: NodeInputs;
     /** Every address that the file, the state or the host itself gives it; `host` comes first. */
@@ -15,7 +15,10 @@ export interface SurveyedNode {
     readonly host: HostFacts | undefined;
     readonly failure?: string;
     readonly etcd: EtcdState;
-    /** The members in its etcd's own list, and the hosts on which it has seen a restore begin. */
+    /**
+     * The controller addresses that this host knows: its etcd's member list, and the targets of earlier restores that
+     * it has recorded.
+     */
     readonly knows: readonly string[];
 }
 
@@ -29,7 +32,10 @@ export interface RestoreSituation {
     readonly others: readonly SurveyedNode[];
     /** The addresses that the user has declared gone for good. */
     readonly gone: readonly string[];
-    /** Those of `lostControllers` at which the target can connect to etcd's peer port or to the API. */
+    /**
+     * The addresses of controllers that cannot be probed by SSH, but whose etcd peer port or API port accepts
+     * connections from the target.
+     */
     readonly listening: readonly string[];
     readonly k0sVersion: string | undefined;
     readonly allowMke?: boolean | undefined;
@@ -69,7 +75,7 @@ export interface RestorePlan extends WorkerPlan {
     readonly version: string;
     readonly nodeName: string;
     readonly peerAddress: string;
-    /** Surviving controllers, which may include the target. */
+    /** The surviving controllers to stop and reset, which may include the target. */
     readonly fence: readonly ProbedNode[];
     readonly settings: RestoredSettings;
     /** The Secrets to read from the restored cluster. */

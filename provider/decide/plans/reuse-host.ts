@@ -1,4 +1,7 @@
-/** What a successor will find once its predecessor has been removed and reset. */
+/**
+ * Predicts the host and the cluster that a new node (the successor) will find once the old node on that host (the
+ * predecessor) has been removed and reset.
+ */
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -6,14 +9,17 @@ import type { DepartingNode } from "../../model/intent";
 import { withoutNodes } from "./predecessors";
 import { afterReset } from "./rebuild";
 
-/** Unhealthy members are left out too: the predecessor's removal waits for them to leave, or is refused because of them. */
+/**
+ * The cluster without the predecessor. Unhealthy members are omitted too, because the removal either waits for them to
+ * leave or is refused.
+ */
 export function clusterAfterRemoval(cluster: ClusterFacts, predecessor: DepartingNode): ClusterFacts {
     const rest = withoutNodes(cluster, [predecessor]);
     return { ...rest, members: rest.members.filter(({ health, learner }) => health === "healthy" && !learner) };
 }
 
 export interface Successor {
-    /** Probed at the successor's directories. */
+    /** The host's facts, probed with the successor's `dataDir` and `kubeletRootDir`. */
     readonly host: HostFacts;
     readonly inputs: NodeInputs;
 }
@@ -30,7 +36,7 @@ export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubele
     return host.marker?.put?.files.includes(path) === true || emptied.some((one) => path.startsWith(`${one}/`));
 }
 
-/** The host as the reset leaves it, and the inputs without the checks that only the reset can settle. */
+/** Predicts the host after the reset, and disables the disk check if the reset will free enough space. */
 export function successorOnResetHost({ host, inputs }: Successor, old: Predecessor): Successor {
     const reset = afterReset(host);
     const keepsDataDir = host.data.dir === old.dataDir;
@@ -39,7 +45,7 @@ export function successorOnResetHost({ host, inputs }: Successor, old: Predecess
         ...(!keepsDataDir && { foreign: host.data.foreign }),
         ...(host.data.kubeletRoot !== old.kubeletRootDir && { foreignKubelet: host.data.foreignKubelet }),
     };
-    // The reset frees the space that the predecessor took after it had met the same threshold.
+    // The host met at least this threshold before the predecessor joined, and the reset frees the space used since.
     const isFreed = keepsDataDir && Number(inputs.preflight.minDiskMiB) <= Number(old.preflight.minDiskMiB);
     return {
         host: { ...reset, data, binary: old.installedBinary ? undefined : host.binary },

@@ -43,7 +43,10 @@ export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: Remo
     );
 }
 
-/** If an input of a resource is a rejected promise, an inline Automation API program goes on, and the engine deletes the resource. */
+/**
+ * Refuses to delete a resource that the program declared but never registered. That happens if an input is a rejected
+ * promise: an inline Automation API program continues, and the engine treats the resource as removed.
+ */
 function refuseUnregistered({ successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
     if (isDeletedFirst || successor?.progress !== "declared") return undefined;
     return guard(
@@ -82,7 +85,7 @@ function mayBeControllerOf(
 
 /** Refuses to reset or drain a machine that another resource of the program still lists (safety.md 30). */
 function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
-    const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && namesMachine(one, node));
+    const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && isOnMachineOf(one, node));
     if (other === undefined) return undefined;
     const alias = JSON.stringify(urnOf(node.owner, kindOf(node.role)));
     // Both resources are in the state, so no alias can link them.
@@ -97,8 +100,11 @@ function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteI
     );
 }
 
-/** Running clones may share a machine ID, and hosts behind different bastions an address, so a joined node must match in both. */
-function namesMachine({ host, machineId, progress }: DeclaredNode, node: DepartingNode): boolean {
+/**
+ * True if the declared node is on the departing node's machine. A joined node must match in both machine ID and
+ * address, because clones may share the ID, and hosts behind different bastions may share an address.
+ */
+function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: DepartingNode): boolean {
     const hasAddress = host !== undefined && shareAddress([host], [node.host, node.peerAddress ?? node.host]);
     if (machineId === undefined || node.machineId === undefined) return hasAddress;
     return machineId === node.machineId && (hasAddress || progress !== "joined");
@@ -110,7 +116,8 @@ function namesMachine({ host, machineId, progress }: DeclaredNode, node: Departi
  */
 function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
     const surroundings = surroundingsOf(run, cluster);
-    // The successors of delete-first replacements cannot have joined yet; they take turns instead (safety.md 32).
+    // With delete-before-replace, the new node cannot have joined yet. Such replacements wait for each other instead
+    // (safety.md 32).
     if (run.isDeletedFirst) return refuseAfterFailure(run.failures, surroundings);
     return (
         refuseWithoutSuccessor(run, surroundings) ??
@@ -194,9 +201,11 @@ function refuseIncompleteDestroy(run: DeleteInRun, cluster: ClusterFacts): Refus
     const workers = droppedAmong("worker", recordedWorkers(cluster), node.owner, departures);
     const gone = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
     const staying = cluster.nodes.map(({ name }) => name).filter((name) => !gone.has(name));
-    const mayEnd = leaving.some(({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy);
-    if (staying.length === 0 && mayEnd) return undefined;
-    const why = mayEnd ? `other Nodes remain: ${shortList(staying)}` : 'its `onDestroy` is not "reset"';
+    const mayDestroyCluster = leaving.some(
+        ({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy,
+    );
+    if (staying.length === 0 && mayDestroyCluster) return undefined;
+    const why = mayDestroyCluster ? `other Nodes remain: ${shortList(staying)}` : 'its `onDestroy` is not "reset"';
     return guard(
         `the program drops every controller, but the last one could not be removed, because ${why}`,
         `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${END_DELIBERATELY}`,
@@ -218,7 +227,7 @@ function guard(what: string, advice: string): Refusal {
     return { ...refuse(what, [], "still-declared"), advice, stands: true };
 }
 
-const AT_THE_DELETE =
+const STORED_LIMIT_ADVICE =
     "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
 
 /**
@@ -241,5 +250,9 @@ function refuseCascade(
             : cluster.members.filter(({ id }) => !leaving.some(({ memberId }) => memberId === memberIdToHex(id)));
     if (staying.length >= minimum) return undefined;
     const what = describeShortfall(kindOf(role), staying.length, minimum);
-    return { ...refuse(what, [], "replacement-refused"), advice: `${FEWER_MACHINES} ${AT_THE_DELETE}`, stands: true };
+    return {
+        ...refuse(what, [], "replacement-refused"),
+        advice: `${FEWER_MACHINES} ${STORED_LIMIT_ADVICE}`,
+        stands: true,
+    };
 }

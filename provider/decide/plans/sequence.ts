@@ -9,7 +9,10 @@ import type { Upgrade } from "./plan-upgrade";
 import { needsNoRepair, type Repair } from "./repair-plan";
 
 export interface Change {
-    /** `service`: the kubelet's redirect, the settings and the repair, which share one start of k0s. */
+    /**
+     * `service` covers switching the kubelet's API server, changing settings and repairing the node, which share one
+     * start of k0s.
+     */
     readonly kind: "files" | "version" | "commands" | "service" | "obsolete-files" | "reboot";
     readonly disruption: Disruption;
     /** Only a repair causes the disruption, and nothing that the program has changed. */
@@ -31,12 +34,12 @@ export function sequenceOf(due: DueWork, inputs: Pick<NodeInputs, "maintenance">
     const { repair, changes, upgrade, rollback, maintenance } = due;
     const when = (isDue: boolean, kind: Change["kind"], disruption: Disruption): Change[] =>
         isDue ? [{ kind, disruption }] : [];
-    const switches = upgrade?.restart === true || rollback !== undefined;
+    const changesVersion = upgrade?.restart === true || rollback !== undefined;
     const files = when(changes.files, "files", changes.dropIns ? "runtime" : "none");
-    const version = when(switches, "version", "restart");
+    const version = when(changesVersion, "version", "restart");
     const commands = when(maintenance?.from === "commands", "commands", "restart");
     const reboot = when(isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never", "reboot", "reboot");
-    const service = serviceChange(due, switches);
+    const service = serviceChange(due, changesVersion);
     const obsolete = when(changes.files, "obsolete-files", "none");
     // Delete obsolete files before a restart, which proves them unused. With changed settings, delete them afterwards:
     // a rollback may need them.
@@ -45,16 +48,19 @@ export function sequenceOf(due: DueWork, inputs: Pick<NodeInputs, "maintenance">
     if (isDisruptive(maintenance) && !needsNoRepair(repair))
         return [files, commands, reboot, version, ...configuration].flat();
     // A change of version writes the files itself, as late as it can.
-    return [switches ? version : files, commands, ...configuration, reboot].flat();
+    return [changesVersion ? version : files, commands, ...configuration, reboot].flat();
 }
 
-/** The start of another version also serves as the repair, and as the restart for `restartTriggers`. */
-function serviceChange({ repair, changes }: DueWork, switches: boolean): Change[] {
+/**
+ * Plans the change to the k0s service. A version change restarts k0s anyway, so neither a repair nor `restartTriggers`
+ * then needs its own restart.
+ */
+function serviceChange({ repair, changes }: DueWork, changesVersion: boolean): Change[] {
     const kind = "service";
-    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !switches))
+    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !changesVersion))
         return [{ kind, disruption: "restart" }];
-    if (repair.action === "restart" && !switches) return [{ kind, disruption: "restart", isRepair: true }];
-    const repairs = repair.lostServer !== undefined || (!switches && !needsNoRepair(repair));
+    if (repair.action === "restart" && !changesVersion) return [{ kind, disruption: "restart", isRepair: true }];
+    const repairs = repair.lostServer !== undefined || (!changesVersion && !needsNoRepair(repair));
     return repairs || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
 }
 

@@ -15,10 +15,9 @@ export interface ApiAccess {
 }
 
 /**
- * Workers that would lose the API with a controller, or whose API server is unknown (safety.md 20), one clause each. A kubelet
- * keeps the server it joined with, so that server counts, not the cluster's current configuration.
- *
- * `leaving`: all addresses that the controller has now. `own`: those that cannot be a floating IP.
+ * Describes each worker that would lose API access if a controller were removed, or whose API server is unknown
+ * (safety.md 20). A kubelet keeps the server it joined with, so that server counts, not the cluster's current
+ * configuration. `leaving`: all addresses that the controller has now. `own`: those that cannot be a floating IP.
  */
 export function strandedWorkers(
     cluster: ClusterFacts,
@@ -29,7 +28,7 @@ export function strandedWorkers(
     const fixed = leaving.filter((address) => !shareAddress([address], cluster.virtualAddresses ?? []));
     return cluster.nodes
         .filter((node) => isWorker(node, cluster))
-        .flatMap((node) => dependence(node, cluster, { leaving: fixed, own }, access));
+        .flatMap((node) => describeDependence(node, cluster, { leaving: fixed, own }, access));
 }
 
 /** The server of a running worker. A stopped k0s has deleted its node-local kubeconfig, so its files are misleading. */
@@ -37,7 +36,10 @@ export function serverInUse({ status, apiServer }: HostFacts): string | undefine
     return status.state === "answers" && status.role === "worker" ? apiServer : undefined;
 }
 
-/** Other stacks rely on the annotation when they remove a controller; an update rewrites it. */
+/**
+ * Reports an outdated API server annotation on the Node, which an update rewrites. Other stacks rely on it when they
+ * remove a controller.
+ */
 export function serverDrift(host: HostFacts, node: NodeObject | undefined): string[] {
     const [actual, recorded] = [serverInUse(host), node?.annotations[API_SERVER_ANNOTATION]];
     if (actual === undefined || recorded === undefined || actual === recorded) return [];
@@ -75,7 +77,7 @@ export function usesGoneController({ role, host, cluster, apiAccess = "controlle
 }
 
 /** The node-local load balancer of a worker that is a minor version behind never learns of new controllers. */
-function frozenDependence(name: string, cluster: ClusterFacts, leaving: readonly string[]): string[] {
+function describeStaleBalancer(name: string, cluster: ClusterFacts, leaving: readonly string[]): string[] {
     const servers = cluster.frozenServers?.[name] ?? [];
     const staying = cluster.members.filter(
         ({ health, peerHosts }) => health !== "unhealthy" && !shareAddress(peerHosts, leaving),
@@ -87,7 +89,7 @@ function frozenDependence(name: string, cluster: ClusterFacts, leaving: readonly
     ];
 }
 
-function dependence(
+function describeDependence(
     { name, annotations }: NodeObject,
     cluster: ClusterFacts,
     { leaving, own }: { readonly leaving: readonly string[]; readonly own: readonly string[] },
@@ -99,7 +101,7 @@ function dependence(
     const server = serverHost(current?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
     if (server === undefined && apiAccess === "controllers")
         return [`it is not known which API server worker ${name} uses`];
-    if (server === undefined || isLoopback(server)) return frozenDependence(name, cluster, leaving);
+    if (server === undefined || isLoopback(server)) return describeStaleBalancer(name, cluster, leaving);
     const through = `worker ${name} reaches the API through ${server}`;
     // The external address may be a floating IP that the controller only holds for now.
     const isLeaving = (address: string): boolean => shareAddress([address], server === external ? own : leaving);
@@ -121,7 +123,7 @@ export function serverNames(urls: readonly (string | undefined)[]): Map<string, 
     return new Map(entries);
 }
 
-/** Node-local: the kubelet's own load balancer. */
+/** A loopback server is the node-local load balancer. */
 function isLoopback(server: string): boolean {
     return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the reasons to postpone a node's turn, its part of a rollout. They never fail the update, because Pulumi would
- * then skip the repair or delete that resolves them.
+ * Finds the reasons to postpone a node's restart, upgrade or maintenance. They never fail the update, because Pulumi
+ * would then skip the repair or delete that resolves them.
  */
 import { memberAt, shareAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
@@ -17,24 +17,30 @@ export interface RolloutSituation extends NodeInCluster {
     /** The version that the node should run. Undefined if this update keeps its version. */
     readonly target: string | undefined;
     readonly inputs: NodeInputs;
-    /** Nodes whose turns began in this run and are still running. */
+    /** The nodes that this run is currently restarting, upgrading or maintaining. */
     readonly inProgress: readonly string[];
     /** The node whose failure has stopped this run's rollout. */
     readonly stoppedAt: string | undefined;
-    /** Nodes that this run removes. They hold up no turn, unless a rule needs them gone. */
+    /**
+     * The nodes that this run removes. They block an update only if it requires them to be gone, as a worker's minor
+     * upgrade does of an older controller.
+     */
     readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
 
 /** A killed run stores nothing, so after a revert Pulumi sees no reason to update that node. */
 const AFTER_KILL = "If this run does not update that node, run `pulumi up --refresh` in its stack.";
 
-/** A failure stops the rollout, also in later runs. A node whose own turn is unfinished goes first. */
+/**
+ * One node's failed update blocks the other nodes, also in later runs. A node whose own update is unfinished may resume
+ * it.
+ */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
     const { nodeName, stoppedAt = nodeName } = situation;
     if (stoppedAt !== nodeName) return [{ what: describeStop(stoppedAt), transient: false }];
     return ownUnfinishedWork(situation).length > 0
         ? []
-        : unfinishedTurns(situation).map((what) => ({ what, transient: false, advice: [AFTER_KILL] }));
+        : unfinishedUpdates(situation).map((what) => ({ what, transient: false, advice: [AFTER_KILL] }));
 }
 
 export function describeStop(nodeName: string): string {
@@ -60,7 +66,10 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     ];
 }
 
-/** A departing controller counts only if it is a minor version behind: Kubernetes allows any skew between patch releases. */
+/**
+ * Blocks a worker's upgrade while a controller is older than the target. A controller that this run removes counts only
+ * if it is a minor version behind, because Kubernetes allows any skew between patch releases.
+ */
 function olderControllers({ cluster, target, departing }: RolloutSituation): string[] {
     if (target === undefined) return [];
     const staying = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
@@ -70,8 +79,10 @@ function olderControllers({ cluster, target, departing }: RolloutSituation): str
     return oldest === undefined ? [] : [`controllers are upgraded first, and one still runs ${oldest}`];
 }
 
-/** Controllers never wait for workers. */
-function unfinishedTurns({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
+/**
+ * Describes the unfinished restarts, upgrades and maintenance of other nodes. A controller ignores those of workers.
+ */
+function unfinishedUpdates({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
     const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
     const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] =>
         (exempt.includes(object.name) ? [] : unfinishedWork(object))

@@ -18,7 +18,11 @@ export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJ
     return { from, to, binary: inputs.k0s.installPath, isFirst: !controllerVersions(cluster).includes(to) };
 }
 
-/** From k0s 1.35.5, the helper adds a learner, which an older k0s leader never promotes. A newer k0s can join through an older helper. */
+/**
+ * True if a joining controller could remain an etcd learner. From k0s 1.35.5, the helper (the controller that serves
+ * the join) adds it as a learner, which an older k0s leader never promotes. Joining through an older helper avoids
+ * that.
+ */
 export function learnerMayStall(cluster: ClusterFacts): boolean {
     return eraOf(cluster.helper.k0sVersion) === "C" && eraOf(joinVersion(cluster)) !== "C";
 }

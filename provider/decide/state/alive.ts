@@ -25,7 +25,7 @@ export interface Traces {
     readonly member: Member | undefined;
 }
 
-export function lifeOf({ node, member }: Traces, cluster: Beats): Life {
+export function lifeOf({ node, member }: Traces, cluster: HeartbeatFacts): Life {
     if (node !== undefined && hasHeartbeat(node, cluster)) {
         return { life: "alive", why: `the kubelet of Node ${node.name} renews its Lease` };
     }
@@ -46,17 +46,17 @@ interface KnownMachine {
 /** The liveness of the machine in state. Ignores a Node of the same name on another machine. */
 export function lifeOfKnown(
     { nodeName, machineId, member }: KnownMachine,
-    cluster: Beats & Pick<ClusterFacts, "nodes">,
+    cluster: HeartbeatFacts & Pick<ClusterFacts, "nodes">,
 ): Life {
     const node = nodeNamed(cluster.nodes, nodeName);
     const isItsOwn = ["", machineId].includes(node?.machineId);
     return lifeOf({ node: isItsOwn ? node : undefined, member }, cluster);
 }
 
-type Beats = Pick<ClusterFacts, "heartbeats" | "now">;
+type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "now">;
 
 /** True if the kubelet is alive, without which evicted pods cannot terminate. */
-export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: Beats): boolean {
+export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: HeartbeatFacts): boolean {
     return isRecent(renewedAt(node, cluster), cluster.now);
 }
 
@@ -65,6 +65,6 @@ export function isRecent(renewed: number, now: number): boolean {
     return now - renewed <= RENEWED_WITHIN;
 }
 
-function renewedAt({ name }: Pick<NodeObject, "name">, { heartbeats }: Beats): number {
+function renewedAt({ name }: Pick<NodeObject, "name">, { heartbeats }: HeartbeatFacts): number {
     return heartbeats[name] ?? 0;
 }

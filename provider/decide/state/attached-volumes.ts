@@ -33,7 +33,10 @@ function attachmentName(volume: string, nodeName: string): string | undefined {
     return `csi-${createHash("sha256").update(`${handle}${driver}${nodeName}`).digest("hex")}`;
 }
 
-/** For a Node that is being deleted. The out-of-service taint cannot be advised, because it needs the Node. */
+/**
+ * Warns about volumes that are still attached to a Node that is being deleted. It cannot recommend the out-of-service
+ * taint, which requires the Node to exist.
+ */
 export function describeLeftAttached(nodeName: string, volumes: readonly AttachedVolume[]): string {
     const attachments = volumes.flatMap(({ attachment }) => attachment ?? []);
     const remedies = [

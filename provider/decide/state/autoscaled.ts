@@ -18,12 +18,15 @@ const TERMINATION_TAINTS = [
     "node.cloudprovider.kubernetes.io/shutdown",
 ];
 
-/** For a NotReady worker: no stack manages it, and it is starting or being terminated. `now` is by the API server's clock. */
+/**
+ * True if a NotReady worker is managed by no stack, and is starting or being terminated. `now` is the API server's
+ * time.
+ */
 export function isScalingInOrOut(node: NodeObject, now: number): boolean {
     return !(OWNER_ANNOTATION in node.annotations) && (isStarting(node, now) || isTerminating(node));
 }
 
-/** Its kubelet reports, and its Ready condition has not changed since it registered. */
+/** True if the Node is new, its kubelet posts status, and its Ready condition has not changed since it registered. */
 function isStarting({ createdAt, readySince, notReadyReason }: NodeObject, now: number): boolean {
     if (createdAt === undefined || notReadyReason === undefined) return false;
     return now - createdAt < STARTUP_MS && readySince - createdAt < CLOCK_SKEW_MS;

@@ -6,7 +6,10 @@ import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/k0s-version";
 
 const DAY = 86_400_000;
-/** Milliseconds before the expiry from which it is reported. Replacing a CA needs planned downtime. */
+/**
+ * How many milliseconds before an expiry the warnings begin. A CA gets more notice, because replacing it needs planned
+ * downtime.
+ */
 const NOTICE = { certificate: 30 * DAY, ca: 90 * DAY };
 /** k0s backdates certificates and rounds their times, so two starts within this time may give the same expiry. */
 const JUST_ISSUED = 15 * 60_000;
@@ -45,7 +48,7 @@ function isRenewedAtStart({ server, ca }: ControllerCertificates, version: strin
     return server.issuer === ca?.subject && (version === undefined || !isBeforeMinor(version, 35));
 }
 
-/** Compares a controller before and after a restart. */
+/** Warns if a restart of the controller did not renew its certificates. */
 export function unrenewedWarning(
     before: CertifiedHost,
     after: CertifiedHost & Pick<HostFacts, "clock">,

@@ -134,7 +134,7 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
     const isTransient = (node: NodeObject): boolean =>
         isBrieflyNotReady(node, now) ||
         exempt.undecided?.includes(node.name) === true ||
-        // It may be the controller that is being removed: the lock names it only after the backup.
+        // Another operation may be removing this controller: it records its target in the lock only after its backup.
         (exempt.controlPlaneMoves === true && !isWorker(node));
 
     const notReady = nodes
@@ -154,14 +154,14 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
             advice: [
                 ...(awaitsNetwork(node) ? [CNI_ADVICE] : []),
                 ...(isWorker(node) ? [toleranceAdvice(workers.length)] : []),
-                ...(isLeftBehind(node, cluster) ? [leftBehind(node)] : []),
+                ...(isLeftBehind(node, cluster) ? [staleNodeAdvice(node)] : []),
             ],
         }));
 }
 
 /**
- * True for a worker that has not reported since a restore. Its own update redirects it, but only after the controllers
- * have joined.
+ * True for a worker that has not reported since a restore. Its own update points it at a current API server, but only
+ * after the controllers have joined.
  */
 function missedRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
     return annotations[MISSED_ANNOTATION] === String(heartbeats[name] ?? 0);
@@ -188,7 +188,7 @@ function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
 /**
  * Advice for the Node of a wiped or deleted machine, which even a removal may keep (node matrix scenarios 0a and 1).
  */
-function leftBehind({ name }: NodeObject): string {
+function staleNodeAdvice({ name }: NodeObject): string {
     return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;
 }
 

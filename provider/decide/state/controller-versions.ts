@@ -18,7 +18,10 @@ export function controllerVersions(cluster: Pick<ClusterFacts, "members" | "cont
     );
 }
 
-/** The helper's own facts date from the start of the session, and its ControlNode is read for each plan. */
+/**
+ * True if the helper (the controller through which the cluster is accessed) was upgraded during this session.
+ * `cluster.helper` dates from the session's start, whereas ControlNodes are read for each plan.
+ */
 export function hasHelperBeenUpgraded(cluster: ClusterFacts): boolean {
     const { memberId, k0sVersion } = cluster.helper;
     const member = cluster.members.find(({ id }) => id === memberId);

@@ -17,7 +17,10 @@ export function tracesOf({ nodeName, machineId, memberId }: KnownNode, cluster: 
     };
 }
 
-/** The cluster's verdict: dead means no healthy etcd member, and no heartbeat of kubelet or k0s for a minute (safety.md 25). */
+/**
+ * Determines a node's liveness from the cluster alone. It is dead if it has no healthy etcd member, and neither its
+ * kubelet nor k0s has renewed a Lease for a minute (safety.md 25).
+ */
 export function livenessOf(identity: KnownNode, cluster: ClusterFacts): Life {
     const traces = tracesOf(identity, cluster);
     const life = lifeOf(traces, cluster);
@@ -32,7 +35,7 @@ export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): bo
     return name !== "" && shareAddress(host.addresses, peerHosts) && !holdsK0s(host);
 }
 
-/** True if the node does its job: its etcd member is healthy and its Node is Ready, as far as it has them. */
+/** True if the node's etcd member is healthy and its Node is Ready. It may lack one of the two, but not both. */
 export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
     const { node, member } = tracesOf(identity, cluster);
     if (node === undefined && member === undefined) return false;

@@ -8,8 +8,8 @@ import type { Exempt } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
 /**
- * The nodes of the stack of `owner` that the program has dropped, or whose resource it has given another host or machine. A targeted run may not
- * delete them, so this is never a reason to remove one.
+ * Selects the nodes of `owner`'s stack whose resource was deleted from the program, or now has another host or machine.
+ * This alone never justifies removing a node, because a run with `--target` might skip its delete.
  */
 export function droppedAmong(
     kind: NodeKind,

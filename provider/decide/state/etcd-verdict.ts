@@ -13,7 +13,7 @@ export const LEFT_ANNOTATION = "pulumi-mke/left-member-id";
 /** On an EtcdMember: the id of the operation that asked for the leave. */
 export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
 
-/** The node that a verdict is about. */
+/** The node whose etcd membership is classified. The resulting class is called a verdict. */
 export interface Subject {
     /** Every address of the machine. */
     readonly addresses: readonly string[];
@@ -77,7 +77,10 @@ function pairsOf(members: readonly Member[], objects: readonly EtcdMemberObject[
     return [first, ...others];
 }
 
-/** Verdicts are ranked in this matrix cell, because it refuses only the six verdicts that every cell refuses. */
+/**
+ * Verdicts are ranked by their effect on the removal of a broken, registered node (scenario 6 in matrix.ts), because
+ * that case refuses only the six verdicts that are always refused.
+ */
 const COMPARED_IN = [6, "remove"] as const;
 
 function judgeSeveral(pairs: readonly [Pair, ...Pair[]]): Judgement {
@@ -113,7 +116,9 @@ function judgePresent(member: Member, object: EtcdMemberObject | undefined): Jud
     return { verdict: "VerdictHealthy" };
 }
 
-/** Combinations that the specification leaves open get a verdict that refuses. */
+/**
+ * Classifies a node that etcd does not list. Combinations that MKE 4 "Node scenarios" omits get a verdict that refuses.
+ */
 function judgeAbsent(object: EtcdMemberObject | undefined): Judgement {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (isUnwritten(object)) return { verdict: "VerdictCRStatusNeverWritten", passing: true };

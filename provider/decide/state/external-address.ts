@@ -1,4 +1,7 @@
-/** What connections to `spec.api.externalAddress` show about the controllers behind it (safety.md 37). */
+/**
+ * Determines, from sampled TLS connections, whether `spec.api.externalAddress` still reaches a controller once this one
+ * stops (safety.md 37).
+ */
 import { type AddressSample, shareAddress } from "../../model/addresses";
 import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
@@ -20,7 +23,7 @@ export interface Departure {
  * - `partial`: it does, but one of its IP addresses leads to this controller and to none that stays.
  * - `departing`: it spreads connections, and none of its controllers stays.
  * - `sole`: it leads to this controller. That may be its last target, or the active one of a failover pair.
- * - `elsewhere`: it leads only to another departing controller, which is checked in its own turn.
+ * - `elsewhere`: it leads only to another departing controller, which is checked before it stops.
  * - `unknown`: it serves a certificate that is no controller's, as with TLS termination.
  * - `dead`: it completes no handshake.
  */

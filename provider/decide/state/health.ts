@@ -1,6 +1,6 @@
 /**
- * Compares a node's health with its baseline: every check that passed before a change must pass afterwards
- * (safety.md 36).
+ * Compares a node's health with its baseline, the health check results from before a change. Every check that passed
+ * then must pass afterwards (safety.md 36).
  */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { allPassed, CHECK, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
@@ -24,8 +24,8 @@ export function reasonsIn(health: NodeHealth): string[] {
 }
 
 /**
- * What a node must pass: its baseline, and `minimum` as far as the baseline has no result. A new node has no baseline. If the CNI or
- * kube-proxy was failing before, a new pod need not start.
+ * The results expected after a change: those of the baseline, plus a pass for each check in `minimum` that the baseline
+ * lacks. A new node has no baseline. If the CNI or kube-proxy was failing before, a new pod need not start.
  */
 export function expectedHealth(minimum: readonly string[], baseline: NodeHealth = {}): NodeHealth {
     const hasNetwork = minimum.length > 0 && minimum.every((check) => baseline[check]?.status !== "failing");
@@ -41,7 +41,10 @@ export function nodeConditions(node: NodeObject): NodeHealth {
     };
 }
 
-/** A taint that reports a condition, such as disk pressure or a Node that no cloud controller has initialized. A cordon is none. */
+/**
+ * A taint that reports a condition, such as disk pressure or a Node that no cloud controller has initialized. The
+ * cordon taint does not count.
+ */
 export function isConditionTaint({ key, effect }: NodeTaint): boolean {
     const isReserved = /^node\.(cloudprovider\.)?kubernetes\.io\//.test(key);
     return isReserved && key !== "node.kubernetes.io/unschedulable" && effect !== "PreferNoSchedule";

@@ -31,7 +31,10 @@ export function isController({ units, status, data }: HostFacts): boolean {
     return status.state === "answers" && status.role === "controller";
 }
 
-/** Ownership is proven by this resource's marker, or by the cluster's CA together with the machine ID in state (safety.md 4). */
+/**
+ * Decides whether this resource owns the host. That is proven by the marker (the ownership file that pulumi-mke writes
+ * to the host), or by the cluster's CA together with the machine ID in state (safety.md 4).
+ */
 export function isOurs(
     host: HostFacts,
     state: KnownNode | undefined,
@@ -74,7 +77,10 @@ export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefin
 /** Who owns a node, and what an add may do with it (safety.md 6). */
 export interface Ownership {
     readonly whose: "mine" | "unmarked" | "other";
-    /** Whether the markers have this resource's token. `unknown`: there is nothing to compare. */
+    /**
+     * Whether the markers have this resource's token, the random ID from its create. `unknown`: there is nothing to
+     * compare.
+     */
     readonly token: "same" | "other" | "unknown";
     readonly decision: "proceed" | "adopt" | "take-over" | "refuse";
     /** One clause for the log or the error. */
@@ -163,11 +169,13 @@ function ownerAdvice(owner: string, kind: NodeKind | undefined, claiming: string
                 : `\`aliases: [${JSON.stringify(urnOf(owner, kind))}]\``;
         return `${intro} ${option}. ${inComponent}`;
     }
-    const mayBeThis = name === mine.name && mine.parents !== "";
+    const mayHaveLegacyMarker = name === mine.name && mine.parents !== "";
     return (
         `${intro} \`aliases: [{ name: ${quoted} }]\`, or after a move into a component ` +
         `\`aliases: [{ name: ${quoted}, parent: pulumi.rootStackResource }]\`. ${inComponent}` +
         // The markers of release 0.1.0 do not include parent components.
-        (mayBeThis ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.' : "")
+        (mayHaveLegacyMarker
+            ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.'
+            : "")
     );
 }

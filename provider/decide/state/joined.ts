@@ -15,7 +15,10 @@ export interface Surroundings {
     readonly declared: readonly DeclaredNode[];
 }
 
-/** A node or a failure counts for this cluster unless it is shown to belong to another. */
+/**
+ * Returns a predicate for whether a declared node or failed operation belongs to this cluster. In doubt, it does. A
+ * node's `links` identify its cluster by controller addresses or by its control plane component.
+ */
 export function belongingTo({ cluster, clusterId, controllers, declared }: Surroundings): (one: Failure) => boolean {
     const recorded = recordedControllers(cluster, []);
     const addresses = [
@@ -33,30 +36,35 @@ export function belongingTo({ cluster, clusterId, controllers, declared }: Surro
     return ({ clusterId: own, links }) => {
         if (own !== undefined) return own === clusterId;
         if (links === undefined || leadsHere(links)) return true;
-        // If the program has given this cluster up, nodes that have not joined any other were meant to succeed it.
+        // If the program no longer declares this cluster, assume that nodes without a link to another existing cluster
+        // were meant to replace it.
         return !isDeclared && !links.some((link) => elsewhere.includes(link));
     };
 }
 
 /**
- * The engine does not check a node that is untargeted or skipped, so the cluster's own records must show it. `hasSuccessor`: the node
- * that leaves has its own successor, so another resource that still runs on its previous host is not missing.
+ * Lists the declared nodes that are not proven to have joined. Pulumi never calls the provider for an untargeted or
+ * skipped node, so such a node must be found in the cluster. `hasSuccessor` means that the departing node's own
+ * replacement has joined. Another resource that still runs on its previous host then counts as joined.
  */
 export function notJoined(kind: NodeKind, surroundings: Surroundings, hasSuccessor = false): DeclaredNode[] {
     const { cluster, declared } = surroundings;
-    const open = declared
+    const unconfirmed = declared
         .filter((one) => one.kind === kind && one.progress !== "joined")
         .filter(belongingTo(surroundings));
-    const roster = new Roster(open.filter(({ progress }) => progress === "declared"));
-    const shown = recordsOf(kind, cluster).flatMap((node) => {
+    const roster = new Roster(unconfirmed.filter(({ progress }) => progress === "declared"));
+    const foundInCluster = recordsOf(kind, cluster).flatMap((node) => {
         const { fate, resource, listedBy } = roster.place(kind, node);
         return (fate === "replaced" && !hasSuccessor) || resource === undefined ? listedBy : [resource, ...listedBy];
     });
-    const joined = new Set(shown);
-    return open.filter((one) => !joined.has(one));
+    const joined = new Set(foundInCluster);
+    return unconfirmed.filter((one) => !joined.has(one));
 }
 
-/** Controllers of earlier releases may have no record, but etcd lists their addresses. */
+/**
+ * The nodes that exist in the cluster. Controllers added by earlier releases may have no owner annotation, so etcd's
+ * peer addresses are included.
+ */
 function recordsOf(kind: NodeKind, cluster: ClusterFacts): Pick<RecordedNode, "owner" | "host" | "isProgramHost">[] {
     if (kind === "worker") return recordedWorkers(cluster);
     const voters = cluster.members.filter(({ learner, name }) => !learner && name !== "");

@@ -1,4 +1,7 @@
-/** What the Lease of a restarted kubelet proves. It is renewed at the start and then every 10 s. */
+/**
+ * Infers a restarted kubelet's progress from readings (`sightings`) of its Lease, which it renews at startup and then
+ * every 10 s.
+ */
 import type { KubeletStart, Listener } from "../../model/kubelet-start";
 import { countRenewals } from "./renewals";
 
@@ -17,7 +20,10 @@ export function hasSettled({ sightings }: KubeletStart): boolean {
     return countRenewals(sightings.map(({ renewTime }) => renewTime)) >= needed;
 }
 
-/** Envoy shares its port with the balancer that it replaces, so a request proves the new one only once the old one is gone. */
+/**
+ * True if the port has listeners, and none dates from before the restart. The old and the new node-local Envoy share
+ * the port, so a request tests the new one only once the old one is gone.
+ */
 export function hasOnlyNewListeners(port: number, before: readonly Listener[], now: readonly Listener[]): boolean {
     const current = now.filter((listener) => listener.port === port);
     return current.length > 0 && !current.some(({ inode }) => before.some((old) => old.inode === inode));

@@ -6,12 +6,18 @@ import type { KnownNode } from "../../model/outputs";
 import { partsOf } from "../../model/owner";
 import { recordedControllers } from "./recorded-nodes";
 
-/** A join that has finished has recorded its resource, so the lock needs to be read only if a member has no record. */
+/**
+ * True if a member's EtcdMember lacks the resource annotation that every finished join writes. Only then must the lock
+ * be read for unfinished joins.
+ */
 export function hasUnrecordedMember(cluster: ClusterFacts): boolean {
     return unrecorded(cluster).length > 0;
 }
 
-/** For the refresh of one controller. `records`: the unfinished operations in the control plane's lock. */
+/**
+ * Warns about such members during a controller's refresh. `records` are the unfinished operations that the control
+ * plane's lock lists.
+ */
 export function leftBehindWarnings(
     { owner, memberId }: KnownNode & { readonly owner: string },
     cluster: ClusterFacts,
@@ -20,12 +26,12 @@ export function leftBehindWarnings(
     const isOfStack = (other: string): boolean => partsOf(other).stack === partsOf(owner).stack;
     const recorded = recordedControllers(cluster, []).filter(({ isProgramHost }) => isProgramHost);
     const members = recorded.filter((one) => cluster.members.some(({ id }) => memberIdToHex(id) === one.memberId));
-    const twins = members
+    const duplicates = members
         .filter((one) => one.owner === owner && memberId !== undefined && one.memberId !== memberId)
         .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
     // All controllers see the same members, so only one of them reports those of other resources.
-    const reports = (members.find((one) => isOfStack(one.owner))?.memberId ?? memberId) === memberId;
-    const unfinished = (reports ? unrecorded(cluster) : []).flatMap(({ name, peerHosts }) => {
+    const isReporter = (members.find((one) => isOfStack(one.owner))?.memberId ?? memberId) === memberId;
+    const unfinished = (isReporter ? unrecorded(cluster) : []).flatMap(({ name, peerHosts }) => {
         const record = records.find(
             (one) =>
                 one.kind === "add" &&
@@ -38,7 +44,7 @@ export function leftBehindWarnings(
             `etcd member ${record.nodeName ?? name} (${record.target}) was added by an unfinished join of ${resource}`,
         ];
     });
-    return [...twins, ...unfinished].map(
+    return [...duplicates, ...unfinished].map(
         (finding) =>
             `${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
             "run `pulumi up` with that change again, and revert it afterwards.",

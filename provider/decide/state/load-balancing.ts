@@ -6,7 +6,10 @@ import type { ControlPlaneAccess, Route } from "../../model/network";
 /** By minor version, the first k0s patch release that restarts kube-proxy when its configuration changes. */
 const RESTARTS_KUBE_PROXY: Readonly<Record<number, number>> = { 33: 11, 34: 7, 35: 4 };
 
-/** For a controller that joins. Each API server needs an agent connection of its own, and agents dial a single address. */
+/**
+ * Warns if a controller joins a cluster that has konnectivity but no load balancer. Each API server needs its own agent
+ * connection, but agents dial a single address.
+ */
 export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
     if (konnectivity === undefined || isBalanced(konnectivity, cluster)) return undefined;
     return (
@@ -16,7 +19,10 @@ export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluste
     );
 }
 
-/** For a controller that was removed. kube-proxy reads the k0s leader's address once, and no API shows which one it read. */
+/**
+ * Warns that kube-proxy may still use a removed controller. It reads the k0s leader's address once, and no API shows
+ * which address it read.
+ */
 export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
     const { k0sVersion } = cluster.helper;
     if (kubeProxy === undefined || isBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion)) return undefined;

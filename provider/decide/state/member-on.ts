@@ -18,7 +18,7 @@ export function memberOn(host: HostFacts, cluster: Members, address: string): Me
 /** The peer address of the host's etcd member. Undefined for a blank host, or if the member is ambiguous. */
 export function addressInEtcd(host: HostFacts, cluster: Members): string | undefined {
     const { etcdIds } = host.data;
-    const member = etcdIds === undefined ? onlyNamesake(host, cluster) : inDatabase(etcdIds, host, cluster);
+    const member = etcdIds === undefined ? soleMemberByName(host, cluster) : inDatabase(etcdIds, host, cluster);
     return sharedAddresses(member?.peerHosts ?? [], host.addresses)[0];
 }
 
@@ -29,11 +29,11 @@ function inDatabase({ memberId, clusterId }: EtcdIds, host: HostFacts, cluster: 
 }
 
 /** The probe cannot read the ID from a custom data directory, so match by name. k0s names a member after its host. */
-function onlyNamesake(host: HostFacts, cluster: Members): Member | undefined {
+function soleMemberByName(host: HostFacts, cluster: Members): Member | undefined {
     const hasData = host.data.etcdDatabase || etcdElsewhere(host.data) !== undefined;
     const [member, ...others] = membersHere(host, cluster);
-    const isIt = hasData && others.length === 0 && member?.name.toLowerCase() === objectNameOf(host);
-    return isIt ? member : undefined;
+    const isMatch = hasData && others.length === 0 && member?.name.toLowerCase() === objectNameOf(host);
+    return isMatch ? member : undefined;
 }
 
 function membersHere({ addresses }: HostFacts, { members }: Members): readonly Member[] {

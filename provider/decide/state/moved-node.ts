@@ -15,7 +15,7 @@ import { nodeOf } from "./scenario";
 
 type Move = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
 
-/** The previous and the new resource, if the host's marker names another resource of this stack. */
+/** The previous and the new resource, if the host's ownership marker file names another resource of this stack. */
 function sidesOf(
     { role, owner }: NodeInputs,
     host: HostFacts | undefined,
@@ -34,14 +34,17 @@ export function mayReclaim({ inputs, host, run }: Facts): boolean {
     return sides !== undefined && sides.from === undefined;
 }
 
-/** An alias can only link a new resource to one that has left the program. Undefined if an alias would work. */
+/**
+ * Advice for a host that has moved between two existing resources. A Pulumi alias can only link a new resource to one
+ * that has left the program. Undefined if an alias would work.
+ */
 export function adviceWithoutAlias({ inputs, host, run }: Facts): string | undefined {
     const { from, to } = sidesOf(inputs, host, run.departures.declared) ?? {};
     if (from === undefined && to?.clusterId === undefined) return undefined;
     return `The host has moved between two existing resources, so no alias can link them. ${KEEP_KEYS}`;
 }
 
-/** Taking a node over neither restarts k0s nor evicts pods, so it leaves these inputs unapplied. */
+/** Warns about the inputs that remain unapplied because taking over a node neither restarts k0s nor evicts pods. */
 export function unappliedWarning({ inputs, host, cluster, nodeName }: Move): string | undefined {
     const { installFlags, taints, files, environment, k0sConfig } = inputs;
     const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];

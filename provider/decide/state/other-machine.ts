@@ -35,9 +35,9 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
 }
 
 function refuseWhileAlive({ life, why }: Life): Repair {
-    const is = life === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
+    const liveness = life === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
     return {
-        ...failing([OTHER_MACHINE, `${is}: ${why}`], "living-node"),
+        ...failing([OTHER_MACHINE, `${liveness}: ${why}`], "living-node"),
         lookAgain: true,
         lookAgainFor: LOOK_AGAIN_FOR_LIFE,
         advice:

@@ -4,7 +4,10 @@ import { normalAddress, shareAddress } from "../../model/addresses";
 import { bagOf, isBag } from "../../model/bag";
 import type { DaemonSet } from "../../model/system-pods";
 
-/** These describe the controllers themselves. Workers that depend on `externalAddress` have their own rule (safety.md 20). */
+/**
+ * These settings are expected to contain a controller's address. Workers that depend on `externalAddress` are checked
+ * separately (safety.md 20).
+ */
 const OWN_SETTINGS =
     /^spec\.(api\.(address|sans|externalAddress)|storage\.etcd\.peerAddress|network\.controlPlaneLoadBalancing)\b/;
 
@@ -31,7 +34,10 @@ export function settingsNaming(addresses: readonly string[], value: unknown, pat
     return [...new Set(keys.map((key) => (key === undefined ? path : `${path} (${key})`)))];
 }
 
-/** A CNI that was installed outside k0s.yaml. k0s keeps its own DaemonSets up to date. */
+/**
+ * The DaemonSets that use one of the addresses as their API server, such as a CNI installed outside k0s.yaml. k0s keeps
+ * its own DaemonSets up to date.
+ */
 export function daemonSetsNaming(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
     return daemonSets
         .filter(({ apiHost, ownedByK0s }) => !ownedByK0s && apiHost !== undefined && shareAddress([apiHost], addresses))

@@ -18,7 +18,7 @@ export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
 export function mostAway({ name, maxUnavailable }: PoolInputs, nodeName: string, nodes: readonly NodeObject[]): number {
     const own = nodeNamed(nodes, nodeName);
     if (own === undefined || isAway(own)) return Infinity;
-    // Its annotation may not be written yet.
+    // Count this Node even if it has no pool annotation yet.
     return unavailableLimit(maxUnavailable, new Set([...membersOf(name, nodes), own]).size);
 }
 

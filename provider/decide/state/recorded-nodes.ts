@@ -7,12 +7,16 @@ import { type DepartingNode, lifecycleIn } from "../../model/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 
 /**
- * On an EtcdMember: `owner`, `host`, `memberId` and `lifecycle` of its resource, as JSON. Pulumi shows the state of a resource that left
- * the program only to its delete, which runs after the successor's create.
+ * An EtcdMember annotation with the `owner`, `host`, `memberId` and `lifecycle` of the controller's resource, as JSON.
+ * It lets a new controller identify the one that it replaces: Pulumi passes the old resource's state only to its
+ * delete, which runs after the create.
  */
 export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 
-/** A node as the cluster records it. `owner` is "" for a controller that has neither a Node nor a record. */
+/**
+ * A node as its annotations describe it. `owner` is "" for a controller that has neither a Node nor
+ * `RESOURCE_ANNOTATION`.
+ */
 export interface RecordedNode extends DepartingNode {
     /** True if `host` is spelled as the program had it; otherwise it is the node's address inside the cluster. */
     readonly isProgramHost: boolean;
@@ -62,7 +66,10 @@ function controllerOf(object: EtcdMemberObject, { nodes }: ClusterFacts): Record
     return marked === undefined ? undefined : { ...identity, owner: marked, host: peerAddress, isProgramHost: false };
 }
 
-/** k0s reuses the object when its host joins again, so a record counts only for the member that it names. */
+/**
+ * Parses `RESOURCE_ANNOTATION`. k0s reuses the EtcdMember when its host rejoins, so an annotation with another member
+ * ID is ignored.
+ */
 function recordOn({ annotations }: EtcdMemberObject, memberId: string): Bag {
     try {
         const record = bagOf(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));

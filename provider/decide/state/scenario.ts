@@ -19,7 +19,10 @@ export interface ScenarioReport {
     readonly passing: boolean;
 }
 
-/** Classifies a host as one of the 11 scenarios in docs/node-matrix.md. Any other state is refused. */
+/**
+ * Classifies a host as one of MKE's 11 numbered scenarios, by its k0s installation, its CA and its Node (see the titles
+ * in `MATRIX`). Any other state is refused.
+ */
 export function scenarioOf(host: HostFacts, cluster: ClusterFacts, nodeName: string): ScenarioReport | Refusal {
     const node = nodeOf(host, cluster, nodeName);
     const seen = { host, cluster, node, evidence: describe(host, cluster, node, nodeName) };
@@ -64,7 +67,7 @@ export function isExactNodeOf(host: HostFacts, { machineId, addresses }: NodeObj
     return shareAddress(addresses, addressesOf(host));
 }
 
-/** The service that runs k0s; the controller's where both are installed. */
+/** The service that runs k0s: k0scontroller if both services are installed. */
 export function unitOf({ units }: HostFacts): UnitFacts | undefined {
     return units.controller ?? units.worker;
 }
@@ -141,7 +144,7 @@ function unhealthy({ host, cluster, node, evidence }: Seen): ScenarioReport {
     }
 }
 
-/** A plain controller registers no Node; where its k0s is healthy it counts as registered and ready. */
+/** False for a controller without a kubelet. Such a host counts as registered and Ready if its k0s is healthy. */
 function hasNode(host: HostFacts): boolean {
     if (!isController(host)) return true;
     const { status, units } = host;

@@ -5,7 +5,7 @@ import type { RemovalSituation } from "../plans/plan-types";
 /** The Node of another machine that now has the address. Anything that is keyed by the address belongs to that machine. */
 export function successorOf({ state, cluster, inputs, peerAddress }: RemovalSituation): NodeObject | undefined {
     const addresses = [peerAddress, inputs.host ?? peerAddress];
-    return cluster.nodes.find((node) => isAnothers(node, state) && shareAddress(node.addresses, addresses));
+    return cluster.nodes.find((node) => isOnOtherMachine(node, state) && shareAddress(node.addresses, addresses));
 }
 
 /**
@@ -15,9 +15,9 @@ export function successorOf({ state, cluster, inputs, peerAddress }: RemovalSitu
 export function isOfAnotherMachine({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
     if (host !== undefined && shareAddress(peerHosts, addressesOf(host))) return true;
     const nodes = cluster.nodes.filter(({ addresses }) => shareAddress(peerHosts, addresses));
-    return nodes.some((node) => isAnothers(node, state));
+    return nodes.some((node) => isOnOtherMachine(node, state));
 }
 
-function isAnothers({ machineId }: NodeObject, state: RemovalSituation["state"]): boolean {
+function isOnOtherMachine({ machineId }: NodeObject, state: RemovalSituation["state"]): boolean {
     return machineId !== "" && state?.machineId !== undefined && machineId !== state.machineId;
 }

@@ -35,7 +35,10 @@ export interface SystemFacts {
     readonly now: number;
 }
 
-/** One check for the balancer and for each DaemonSet, in any namespace, as far as they belong on this Node. */
+/**
+ * Returns one health check result for the node-local load balancer and for each DaemonSet, in any namespace, that
+ * should run on this Node.
+ */
 export function podHealth(facts: SystemFacts): NodeHealth {
     const components = [BALANCER, ...facts.announced, ...facts.daemonSets.map(({ name }) => name)];
     return Object.fromEntries(
@@ -67,7 +70,10 @@ function outcomeFor(
     return daemonSet !== undefined && runsOn(daemonSet, inService) ? { status: "pending", what } : undefined;
 }
 
-/** The pod checks that a node must pass even without a baseline: the balancer, kube-proxy and the CNI, if k0s manages them. */
+/**
+ * The pod checks that a node must pass even without a baseline (its results from before the change): the balancer,
+ * kube-proxy and the CNI, if k0s manages them.
+ */
 export function minimumChecks(daemonSets: readonly DaemonSet[]): string[] {
     return [BALANCER, ...Object.keys(REQUIRED_DAEMON_SETS)]
         .filter((component) => daemonSets.find(({ name }) => name === component)?.ownedByK0s !== false)
@@ -103,7 +109,7 @@ function runsOn({ nodeTerms, tolerations }: DaemonSet, { labels, taints }: NodeO
 export function failingComponents(pods: readonly SystemPod[], upgrading: readonly string[], now: number): string[] {
     return pods.flatMap((pod) => {
         const { component, deleting, fault } = pod;
-        // The Ready condition of a stopped node's pods is no evidence against them.
+        // Ignore the pod's Ready condition, which is false on a stopped node even if the pod has no fault.
         if (component === undefined || component === PROBE || deleting || isStable({ ...pod, ready: true }, now))
             return [];
         return upgrading.includes(component) && fault?.reason.includes("Image") === true ? [] : [component];
@@ -139,7 +145,10 @@ export function isSoundBaseline(baseline: NodeHealth = {}): boolean {
     return CHECK.ready in baseline && essential.every((check) => baseline[check]?.status !== "failing");
 }
 
-/** The DaemonSets that ran on the Node before and no longer select it. A new one in the same namespace, such as a driver for the new kernel, succeeds them. */
+/**
+ * Reports the DaemonSets that ran on the Node before the change and no longer select it. A DaemonSet is omitted if a
+ * new one in its namespace has taken over, such as a driver for the new kernel.
+ */
 export function deselected(baseline: NodeHealth, facts: SystemFacts): NodeHealth {
     const health = podHealth(facts);
     const names = facts.daemonSets.map(({ name }) => name);

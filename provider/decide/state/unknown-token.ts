@@ -3,9 +3,10 @@ import type { AddPlan } from "../plans/plan";
 import { markerOf } from "./identity";
 
 /**
- * The owner mark does not identify the backend. A finished node with this resource's owner but a token that the stack has never
- * seen belongs to a stack of the same name, or to a create that was killed before Pulumi saved it. The two cannot be told apart,
- * and the second must succeed, so this is a warning rather than a refusal (safety.md 6).
+ * Warns if a fully joined node is marked with this resource's name, but with a token (the random ID of a create) that
+ * the stack has never seen. Either a stack of the same name on another Pulumi backend owns the node, or a create was
+ * killed before Pulumi saved it. The two cannot be told apart, and the second must succeed, so this is not a refusal
+ * (safety.md 6).
  */
 export function unknownTokenWarning(
     { ownership, steps, resumes }: AddPlan,

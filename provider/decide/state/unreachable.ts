@@ -5,7 +5,7 @@ import { shareAddress } from "../../model/addresses";
 import { removeUnreachableCommand } from "../../model/intent";
 import { LOST_ANNOTATION } from "../../model/restore";
 
-function backOrGone(host: string): string {
+function unreachableAdvice(host: string): string {
     return (
         "Run again once the host is reachable. If its machine is gone for good, run " +
         `\`${removeUnreachableCommand([host])}\`. The variable takes a comma-separated list of hosts, and ` +
@@ -37,12 +37,12 @@ export function refuseUnreachable(
     if (otherHostKey === undefined) {
         return {
             ...refuse('the host is unreachable, and onUnreachable is "fail"', []),
-            advice: backOrGone(inputs.host ?? peerAddress),
+            advice: unreachableAdvice(inputs.host ?? peerAddress),
         };
     }
     if (life === "dead") return undefined;
-    const is = life === "alive" ? "the node is alive" : "the node may be alive";
-    const what = `the host shows a different SSH host key than expected, and ${is}: ${why}`;
+    const liveness = life === "alive" ? "the node is alive" : "the node may be alive";
+    const what = `the host shows a different SSH host key than expected, and ${liveness}: ${why}`;
     return {
         ...refuse(what, [otherHostKey], "living-node", true),
         lookAgainFor: LOOK_AGAIN_FOR_LIFE,

@@ -3,7 +3,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import { isSpaceAlarm } from "../plans/plan-defrag";
 import { certificateWarnings, type CertifiedHost } from "./certificates";
 
-/** Share of its quota from which etcd's database is reported. */
+/** The fraction of its quota at which etcd's database size causes a warning. */
 const SPACE_NOTICE = 0.8;
 const MIB = 1024 ** 2;
 

@@ -5,8 +5,9 @@ import { interruptedOperation, isRemoving, wasThereBefore } from "../plans/plan-
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
- * True if the member provably belongs to this node (safety.md 5, 11): the state or a record has its ID, it is the unstarted member of
- * this resource's join, or its machine or Node is this resource's. The address alone may have been reassigned.
+ * True if the member provably belongs to this node (safety.md 5, 11): the state or an interrupted removal has recorded
+ * its ID, it is the unstarted member of this resource's join, or its machine or Node is this resource's. The address
+ * alone may have been reassigned.
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);

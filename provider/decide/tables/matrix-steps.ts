@@ -5,7 +5,7 @@ import type { Verdict } from "./verdicts";
 export type Scenario = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 export type NodeOperation = "add" | "remove";
 
-/** What an add does; everything else is "report, fail". */
+/** The steps that add a node. */
 export interface AddSteps {
     /** `join`: a normal join. Any other kind adopts or repairs an existing node. */
     readonly kind: "join" | Exclude<Mending, "start">;
@@ -13,7 +13,7 @@ export interface AddSteps {
     readonly cleanStaleObject: boolean;
 }
 
-/** Which stages of a removal are done; the pipelines skip what has no object to act on. */
+/** The steps that remove a node. A step is skipped if its Node or member does not exist. */
 export interface RemoveSteps {
     /** Cordon and drain. */
     readonly drain: boolean;
@@ -25,7 +25,10 @@ export interface RemoveSteps {
     /** Delete the EtcdMember, once it says `Joined=False`. */
     readonly deleteObject: boolean;
     readonly deleteNode: boolean;
-    /** `reset`: stop, `k0s reset` (best effort), folders. `folders`: folders only. */
+    /**
+     * `reset` stops k0s, runs `k0s reset` (best effort) and empties its directories. `folders` only empties the
+     * directories.
+     */
     readonly machine: "reset" | "folders" | "none";
     /**
      * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd. `leave-first`: a
@@ -40,7 +43,10 @@ export type Action =
     | { readonly kind: "add"; readonly steps: AddSteps }
     | { readonly kind: "remove"; readonly steps: RemoveSteps };
 
-/** One cell of the node matrix (docs/node-matrix.md). */
+/**
+ * One cell of the decision table in docs/node-matrix.md: the action for a state of the host (scenario) and of its etcd
+ * membership (verdict).
+ */
 export interface Cell {
     readonly scenario: Scenario;
     /** undefined for workers, and for scenarios that fail before verdicts are computed. */
@@ -77,7 +83,7 @@ export const ADOPT = add("adopt");
 export const WAIT_READY = add("wait-ready");
 export const RESTART = add("restart");
 
-/** Nothing on the host or in the cluster; "de-register from MKEConfig only". */
+/** Only removes the host from MkeConfig. */
 export const DEREGISTER = remove({});
 export const RESET = remove({ machine: "reset" });
 export const RESET_AND_NODE = remove({ machine: "reset", deleteNode: true });
@@ -92,7 +98,7 @@ export const WAIT_LEFT: Etcd = { leave: "wait-left", deleteObject: true };
 export const WAIT_JOINED_FALSE: Etcd = { leave: "wait-joined-false", deleteObject: true };
 export const DELETE_OBJECT: Etcd = { leave: "none", deleteObject: true };
 
-/** The whole removal of a node whose k0s runs: drained while its kubelet lives. */
+/** The complete removal of a running node, which is drained while its kubelet still runs. */
 export const happyPath = (etcd: Etcd): Action =>
     remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: orderOf(etcd) });
 
@@ -105,12 +111,17 @@ export function orderOf({ leave, deleteObject }: Etcd): RemoveSteps["order"] {
     return deleteObject && (leave === "none" || leave === "wait-joined-false") ? "object-first" : "drain-first";
 }
 
-/** Scenario 6: leave etcd, then cordon, drain and reset. The Node is deleted too, as in that scenario's row without a member. */
+/**
+ * For a broken installation with a Node (scenario 6): leave etcd, then cordon, drain and reset. The Node is deleted
+ * too, as MKE specifies for such a host without an etcd member.
+ */
 export const brokenRegistered = (etcd: Etcd): Action =>
     remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: "leave-first" });
 
-/** Scenarios 0, 1 and 7: remove the etcd member, then reset the host. */
+/**
+ * For a blank host, or a broken installation without a Node (scenarios 0, 1 and 7): leave etcd, then reset the host.
+ */
 export const brokenUnregistered = (etcd: Etcd): Action => remove({ ...etcd, machine: "reset", order: "leave-first" });
 
-/** Scenario 10. */
+/** For a host that has this cluster's files but no k0s (scenario 10). */
 export const leftovers = (etcd: Etcd): Action => remove({ ...etcd, machine: "folders", order: "leave-first" });

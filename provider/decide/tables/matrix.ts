@@ -29,13 +29,13 @@ import {
 
 export type { Action, AddSteps, Cell, NodeOperation, RemoveSteps, Scenario } from "./matrix-steps";
 
-/** One row of the matrix: mkectl's text and the action for an add, then the same for a removal. */
+/** One row of the decision table: MKE's documented wording and the action for an add, then the same for a removal. */
 type Row = readonly [addWords: string, add: Action, removeWords: string, remove: Action];
 
 interface ScenarioRows {
     readonly title: string;
     readonly worker: Row;
-    /** One row per etcd verdict, or a single row if the scenario does not depend on it. */
+    /** One row per state of the etcd membership (verdict), or a single row if that state does not matter. */
     readonly controller: Row | Readonly<Record<VerdictGroup, Row>>;
 }
 

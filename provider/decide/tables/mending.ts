@@ -1,7 +1,7 @@
 /**
  * Repairs of an existing node, in an add or an update. None resets or removes anything (safety.md 13).
  *
- * - `adopt`: writes the marker, annotations and labels, and lists the host in MkeConfig.
+ * - `adopt`: writes the host's ownership marker file, the annotations and labels, and lists the host in MkeConfig.
  * - `wait-ready`: first waits for the Node to become Ready by itself.
  * - `start`: first enables and starts the stopped service.
  * - `restart`: first restarts the service, so that the Node registers.
@@ -9,8 +9,8 @@
 export type Mending = "adopt" | "wait-ready" | "start" | "restart";
 
 /**
- * What `update` does about drift (safety.md 12, 13). `finish` completes an interrupted join. `rebuild` removes the node and joins it
- * again under one lock, if the matrix allows both. `fail` requires manual repair.
+ * What `update` does about drift (safety.md 12, 13). `finish` completes an interrupted join. `rebuild` removes the node
+ * and joins it again under one lock, if docs/node-matrix.md allows both. `fail` requires manual repair.
  */
 export type RepairAction = "nothing" | Mending | "finish" | "rebuild" | "fail";
 

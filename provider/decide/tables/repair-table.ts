@@ -14,7 +14,7 @@ export interface RepairRow {
 
 export interface RepairRows {
     readonly worker: RepairRow;
-    /** One row per etcd verdict, or a single row if the scenario does not depend on it. */
+    /** One row per state of the etcd membership (verdict), or a single row if that state does not matter. */
     readonly controller: RepairRow | Readonly<Record<Verdict, RepairRow>>;
 }
 
@@ -34,7 +34,10 @@ const START: RepairRow = {
 const FOREIGN = fail("it belongs to another cluster", "foreign-cluster");
 const UNKNOWN = fail("k0s without a cluster's CA: not known what it is", "unknown-state");
 
-/** Etcd and its object contradict each other: the matrix refuses the removal, so nothing can be rebuilt. */
+/**
+ * etcd's member list and the EtcdMember contradict each other. The removal would be refused, so the node cannot be
+ * rebuilt (removed and rejoined).
+ */
 const CONTRADICTIONS = {
     VerdictHazardCRMissing: fail("a member without an EtcdMember", "member-without-cr"),
     VerdictOOBRemovalStaleCR: fail("removed from etcd by somebody else", "removed-out-of-band"),
@@ -67,8 +70,9 @@ const EXPELLED = {
 } as const;
 
 /**
- * What `update` does for each scenario and verdict of MKE 4 "Node scenarios", if the machine is the one in state. A node is rebuilt
- * only if the matrix allows both its removal and its join, which a test verifies.
+ * What `update` does for each host state (scenario, titled in matrix.ts) and verdict of MKE 4 "Node scenarios", if the
+ * machine is the one in state. A node is rebuilt only if the matrix allows both its removal and its join, which a test
+ * verifies.
  */
 export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
     0: { worker: rebuild("join again"), controller: GONE },

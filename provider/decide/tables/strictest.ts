@@ -1,11 +1,11 @@
 import type { Verdict } from "./verdicts";
 import { cellFor, type Cell, type NodeOperation, type Scenario } from "./matrix";
 
-/** A cell's effect on etcd, strictest first. */
+/** The effects on etcd that a cell of the decision table (matrix.ts) can have, strictest first. */
 export const OUTCOMES = ["fail", "wait", "act", "nothing"] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
-/** Breaks ties between verdicts with the same outcome (observed.md 13). */
+/** Breaks ties between verdicts (states of etcd membership) with the same outcome (observed.md 13). */
 const TIES: readonly Verdict[] = [
     "VerdictUnknown",
     "VerdictHazardCRMissing",

@@ -1,4 +1,7 @@
-/** The verdicts of MKE 4 "Node scenarios", in the order in which scenario 2 lists them. */
+/**
+ * A verdict classifies a controller by comparing etcd's member list with its EtcdMember custom resource (CR). OOB means
+ * out of band. The names and their order come from MKE 4 "Node scenarios", scenario 2.
+ */
 export const VERDICTS = [
     "VerdictClean",
     "VerdictHealthy",

@@ -43,7 +43,7 @@ const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Changes {
     const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
     const hasNode = inputs.role !== "controller";
-    const left = markerOf(host)?.operation;
+    const interrupted = markerOf(host)?.operation;
     // An adopted node gets the program's files only once they change.
     const files = changed.includes("files") || differingFiles(markerOf(host), host.files, inputs.files).length > 0;
     const settings = settingsToReplace(inputs, host, edit && settingsBefore(edit));
@@ -53,7 +53,7 @@ export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Cha
         dropIns: files && hasNode && changedContents(host.files, inputs.files).some(isContainerdDropIn),
         settings,
         settingsRestart: settings !== undefined && requiresRestart(inputs, host, settings),
-        restart: requestsRestart || isPlainRestart(left),
+        restart: requestsRestart || isPlainRestart(interrupted),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
     };
@@ -86,15 +86,16 @@ function settingsToReplace(
 ): KnownSettings | undefined {
     const marker = markerOf(host);
     const args = host.units[kindOf(inputs.role)]?.args;
-    const left =
+    const interrupted =
         marker?.operation?.kind === "reinstall" && !isPlainRestart(marker.operation) ? marker.operation : undefined;
     // After an interrupted change, only the service shows that a flag is still missing.
-    const missing = (left === undefined ? lostFlags : missingFlags)(marker, args, inputs.installFlags);
-    const isBare = missesEnvironment(marker, host.environment, inputs.environment);
-    if (before === undefined && left === undefined && missing.length === 0 && !isBare) return undefined;
-    const given = [inputs, ...(left?.settings ?? [])].map(({ installFlags }) => installFlags);
+    const missing = (interrupted === undefined ? lostFlags : missingFlags)(marker, args, inputs.installFlags);
+    const lacksEnvironment = missesEnvironment(marker, host.environment, inputs.environment);
+    if (before === undefined && interrupted === undefined && missing.length === 0 && !lacksEnvironment)
+        return undefined;
+    const given = [inputs, ...(interrupted?.settings ?? [])].map(({ installFlags }) => installFlags);
     const { environment, ...others } = withoutMissing(before ?? knownSettings(inputs), given, missing);
-    return { ...others, ...(!isBare && defined({ environment })) };
+    return { ...others, ...(!lacksEnvironment && defined({ environment })) };
 }
 
 /** The previous k0s settings, if the program has changed them. */

@@ -96,7 +96,10 @@ export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => 
     return isRefusal(plan) && hasBegun(facts) ? { ...plan, begun: true } : plan;
 }
 
-/** True if this run has removed the node's predecessor, or an earlier run left an operation on the node unfinished. */
+/**
+ * True if this run has removed the node that this one replaces, or an earlier run left an operation on the node
+ * unfinished.
+ */
 export function hasBegun(facts: Facts): boolean {
     const { host, run } = facts;
     return (

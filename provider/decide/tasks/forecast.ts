@@ -17,7 +17,7 @@ import type { Facts } from "./facts";
 import { decideDelete, type EndOfCluster, type Removal } from "./remove";
 import { decideRepair, decideUpdate, type UpdatePlan } from "./update";
 
-/** What create, update and delete would plan on a host now. */
+/** The plans that a create, an update and a delete would each produce for the host in its current state. */
 export interface Forecast {
     /** For a resource that is not in the state yet. */
     readonly create: AddOnHost | Refusal;
@@ -27,7 +27,7 @@ export interface Forecast {
 }
 
 interface OwnerForecast {
-    /** From the marker or the state. Undefined if the node is not adopted yet. */
+    /** The owning resource, from the host's marker file or the state. Undefined if the node is not adopted yet. */
     readonly owner: string | undefined;
     readonly facts: Facts;
     readonly repair: Repair | undefined;
@@ -37,7 +37,7 @@ interface OwnerForecast {
 
 interface Resource {
     readonly isStored: boolean;
-    /** The token of a new resource. */
+    /** The ownership token that a new resource would write to the node. */
     readonly token: string;
     readonly edit: Edit | undefined;
     /**
@@ -100,7 +100,10 @@ export function afterFirstChecks(
     };
 }
 
-/** Facts as they would be once a resource with this owner and token had adopted the node, which changes nothing but its marks. */
+/**
+ * Facts as they would be once a resource with this owner and token had adopted the node, which changes only the host's
+ * marker file and the Node's annotations.
+ */
 function asAdopted(
     host: HostFacts,
     cluster: ClusterFacts,

@@ -12,7 +12,7 @@ import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./fac
  * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to
  * notice.
  */
-const WAIT_FOR_PROOF = 90;
+const WAIT_UNTIL_DEAD_SECONDS = 90;
 
 export type Removal = RemovePlan | LeaveAlone | Refusal;
 
@@ -26,14 +26,14 @@ export function decideRemove(facts: Facts): Removal {
 }
 
 export function decideDelete(facts: Facts): Removal | EndOfCluster {
-    return isLastController(facts) ? guarded({ ...facts, record: undefined }, decideEnd) : decideRemove(facts);
+    return isLastController(facts) ? guarded({ ...facts, record: undefined }, decideEndOfCluster) : decideRemove(facts);
 }
 
 export function isLastController({ isAlone, inputs }: Pick<Facts, "isAlone" | "inputs">): boolean {
     return isAlone && inputs.role !== "worker";
 }
 
-/** Refuses to remove the helper controller itself. */
+/** Refuses to remove the helper: the controller through which this operation accesses the cluster. */
 export function unlessHelper({ cluster: { helper } }: Facts, plan: Removal): Removal {
     if (plan.kind !== "remove" || plan.member?.id !== helper.memberId) return plan;
     return refuse(`${helper.address} in cluster.controllers is the controller being removed`, []);
@@ -42,7 +42,7 @@ export function unlessHelper({ cluster: { helper } }: Facts, plan: Removal): Rem
 /**
  * Refuses to destroy the cluster while other Nodes exist. The reconcile loop waits for Nodes that this run is removing.
  */
-function decideEnd(facts: Facts): EndOfCluster | LeaveAlone | Refusal {
+function decideEndOfCluster(facts: Facts): EndOfCluster | LeaveAlone | Refusal {
     const plan = planEndOfCluster(forMatrix(facts), facts.inputs);
     if (plan.kind !== "end-cluster") return plan;
     if (plan.otherNodes.length === 0) return { kind: "end-cluster", lookAgain: false };
@@ -65,7 +65,7 @@ export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
     if (life === "dead") return decideRemove(facts);
     return {
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),
-        lookAgainFor: WAIT_FOR_PROOF,
+        lookAgainFor: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
     };
 }

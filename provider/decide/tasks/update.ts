@@ -105,7 +105,7 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
         if (rollback?.kind === "refuse") return rollback;
         const { postponed = [] } = edit ?? {};
         const update = { host, repair, changes, rollback };
-        const turn = planTurn({
+        const rolloutPlan = planTurn({
             ...facts,
             ...update,
             inputs: requested,
@@ -118,16 +118,20 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
             departing: departingNodes(facts),
         });
         // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
-        return "kind" in turn
-            ? turn
-            : { kind: "repair", ...update, ...turn, drift, ...(rollback ? { lookAgain: false } : wait) };
+        return "kind" in rolloutPlan
+            ? rolloutPlan
+            : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { lookAgain: false } : wait) };
     });
 }
 
-/** The nodes that the program has dropped or replaced. A running removal is left out, because it uses up `maxUnavailable`. */
+/**
+ * The nodes that the program has dropped or replaced. A node is not included merely because its removal is in progress:
+ * it must still count against `maxUnavailable`.
+ */
 export function departingNodes({ run, inputs, cluster }: Facts): RolloutSituation["departing"] {
     const self = { kind: kindOf(inputs.role), owner: inputs.owner };
-    // Unlike a controller's record, a worker's Node does not show that its resource now has another host.
+    // Replaced workers must be listed explicitly. A controller's EtcdMember is annotated with its `host` input, which
+    // reveals a replacement, but a worker's Node is not.
     const replaced = { nodeNames: run.replacedWorkers, memberIds: [] };
     return exemptDeparting(replaced, self, { ...run.departures, inFlight: [] }, cluster);
 }
@@ -140,10 +144,13 @@ export function decideRebuild(facts: Facts): Removal {
         if (host === undefined) return refuseWithoutHost(facts);
         // A new machine may have another name and another address than the old one.
         const found = peerAddressOf(host, inputs);
-        const renewed = { nodeName: nodeNameOf(host, inputs), peerAddress: found.ok ? found.address : host.address };
+        const newIdentity = {
+            nodeName: nodeNameOf(host, inputs),
+            peerAddress: found.ok ? found.address : host.address,
+        };
         return unlessHelper(
             facts,
-            planRebuild({ ...forMatrix(facts), host }, isOtherMachine(host, state) ? renewed : facts),
+            planRebuild({ ...forMatrix(facts), host }, isOtherMachine(host, state) ? newIdentity : facts),
         );
     });
 }
@@ -180,17 +187,21 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, look
  */
 function refuseOtherHostKey(facts: Facts): Refusal {
     const { hostKey, openSsh } = facts.inputs.connection;
-    const isNamed = hostKey !== undefined;
+    const isKeyConfigured = hostKey !== undefined;
     // With openSsh the expected key may come from known_hosts, which also applies to a dead node.
-    const old = isNamed || Boolean(openSsh) ? "" : ", and the node in the state is alive";
+    const aliveClause = isKeyConfigured || Boolean(openSsh) ? "" : ", and the node in the state is alive";
     return {
-        ...refuse(`the host shows a different SSH host key than expected${old}`, [firstLine(facts.unreachable ?? "")]),
+        ...refuse(`the host shows a different SSH host key than expected${aliveClause}`, [
+            firstLine(facts.unreachable ?? ""),
+        ]),
         stage: "repairing",
         advice:
             "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
             "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
             `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts)).effect}`,
         saysAll: true,
-        ...(isNamed ? { stands: true } : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
+        ...(isKeyConfigured
+            ? { stands: true }
+            : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
     };
 }

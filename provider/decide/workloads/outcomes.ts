@@ -17,7 +17,10 @@ export interface RecoveryRule {
 
 const ALL_FAULTS: readonly Cause[] = ["starting", "unschedulable", "spread", "not-evicted"];
 
-/** `isWaived`: the user has permitted the operation to continue regardless. */
+/**
+ * The rule for the wait that follows the drain. `isWaived`: the user permits continuing even if workloads do not
+ * recover.
+ */
 export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): RecoveryRule {
     if (kind === "replacement")
         return { defers: ["spread", "not-evicted", "lost-volume"], failsOn: isWaived ? [] : ALL_FAULTS };
@@ -25,7 +28,10 @@ export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): Recov
     return { defers: ["spread", "not-evicted", "lost-volume", "unschedulable"], failsOn: [] };
 }
 
-/** `isCordoned`: an administrator's cordon outlasts the operation, so pods that need this Node stay Pending. */
+/**
+ * The rule for the operation's last wait. `isCordoned`: an administrator's cordon outlasts the operation, so pods that
+ * need this Node stay Pending.
+ */
 export function finalRule(isRequired: boolean, isCordoned = false): RecoveryRule {
     return { defers: [], failsOn: !isRequired ? [] : isCordoned ? ["starting"] : ALL_FAULTS };
 }

@@ -42,12 +42,15 @@ export function readyPods({ pods }: Pick<ObservedWorkload, "pods">): WorkloadPod
     return pods.filter(({ state }) => state === "ready");
 }
 
-/** Nothing recreates a bare pod, and a Job's pod need not become Ready again. */
+/**
+ * True if the pod's replacement must be awaited after an eviction. Nothing recreates a bare pod, and a Job's pod need
+ * not become Ready again.
+ */
 export function isAwaited({ state, owner, runsToCompletion }: WorkloadPod): boolean {
     return state === "ready" && owner !== undefined && owner.kind !== "Job" && !runsToCompletion;
 }
 
-/** Treats a pod that has only just become Ready as still starting. `except`: UIDs of pods. */
+/** Treats a pod that has only just become Ready as still starting, unless its UID is in `except`. */
 export function withSettledPods(
     workload: ObservedWorkload,
     now: number,
@@ -91,7 +94,10 @@ export interface Drained extends Pick<DrainNote, "nodeName" | "lostClaims"> {
     readonly isLeaving?: boolean;
 }
 
-/** Undefined if the workload has as many Ready pods as before, or as many as it wants now. */
+/**
+ * Explains why a workload lacks Ready pods. Undefined if it has as many as before the drain, or as many as it wants
+ * now.
+ */
 export function shortfallOf(workload: ObservedWorkload, drained: Drained): Shortfall | undefined {
     const needed = Math.min(workload.ready, workload.replicas ?? Infinity);
     const ready = readyPods(workload).filter((pod) => !isLeftBehind(pod, drained)).length;
@@ -140,9 +146,9 @@ function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): st
 }
 
 /**
- * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two workers has
- * rebooted, both replicas run on the second. Undefined if no other replica is on its way. `needsRoom`: in a replacement, the others
- * must find a Node first.
+ * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two
+ * workers has rebooted, both replicas run on the second. Undefined if no other replica is on its way. `needsRoom`: the
+ * Node is being replaced, so the pod also waits for replicas that are unschedulable.
  */
 export function lastServingPod(
     workload: ObservedWorkload,

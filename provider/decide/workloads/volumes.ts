@@ -69,7 +69,6 @@ function admits({ taints }: Located, pod: WorkloadPod | undefined): boolean {
     return pod === undefined || lasting.every((taint) => tolerates(pod.tolerations, taint));
 }
 
-/** `workload`: the name of the pod's workload, if it has one. */
 export function describeStranded(
     { name, claim, pod, isLocal }: StrandedVolume,
     nodeName: string,
