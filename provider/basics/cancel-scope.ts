@@ -16,7 +16,10 @@ export function inCancelScope<T>(operation: Cancellable, run: () => Promise<T>):
     return scopes.run({ ...operation, hasChanged: false }, run);
 }
 
-/** Throws after Ctrl-C, unless the node has been changed. `isReversible`: throws even then, and the caller rolls the change back. */
+/**
+ * Throws after Ctrl-C, unless the node has been changed. With `isReversible`, throws even after a change, because the caller rolls the
+ * change back.
+ */
 export function stopIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
     const scope = scopes.getStore();
     if (scope?.isCancelled() !== true) return;

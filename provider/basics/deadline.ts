@@ -88,17 +88,20 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     const started = performance.now();
     let last: LastSeen = {};
     for (;;) {
-        const polled = performance.now();
+        const pollStartedAt = performance.now();
         const look = await pollOnce(options.look);
         if ("done" in look) return look.done;
         if ("seen" in look) last = { found: look.seen, topic: look.topic };
         else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: look.failed };
-        deadline.tell(wordsFor(last));
+        deadline.tell(describeLastSeen(last));
         if (deadline.expired) throw timedOut(options, last);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
         await sleep(
-            Math.min(pollInterval({ waited: now - started, lastPoll: now - polled }, options), deadline.remaining),
+            Math.min(
+                pollInterval({ waited: now - started, lastPoll: now - pollStartedAt }, options),
+                deadline.remaining,
+            ),
         );
         if (options.isUninterruptible !== true) stopIfCancelled(options.stage, options);
     }
@@ -137,7 +140,7 @@ interface LastSeen {
     readonly failed?: string;
 }
 
-function wordsFor({ found, failed }: LastSeen): string {
+function describeLastSeen({ found, failed }: LastSeen): string {
     if (found === undefined) return failed ?? "";
     return failed === undefined ? found : `${found}; then a check failed: ${firstLine(failed)}`;
 }
@@ -156,7 +159,7 @@ function isRetryable(error: unknown): boolean {
 }
 
 function timedOut<T>({ stage, host, advice, topic }: WaitOptions<T>, last: LastSeen): TimeoutError {
-    const what = `gave up waiting; last seen: ${wordsFor(last)}`;
+    const what = `gave up waiting; last seen: ${describeLastSeen(last)}`;
     return new TimeoutError({ stage, host, what, advice, topic: topic ?? last.topic });
 }
 

@@ -18,7 +18,7 @@ export interface Diagnostic {
 /** Calls `fallBack` if it cannot deliver the diagnostic. */
 export type DiagnosticSink = (diagnostic: Diagnostic, fallBack: () => void) => void;
 
-/** Previews capitalise what loses data or stops pods. */
+/** Preview messages use these capitalised words for changes that lose data or stop pods. Such lines become warnings. */
 const DESTRUCTIVE = /\b(ERASED|REBOOTED)\b/;
 
 let sink: DiagnosticSink | undefined;
@@ -27,25 +27,29 @@ export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
     sink = target;
 }
 
-/** `ordinary`: the severity of a line that is neither a warning nor a result. At the level `debug`, every line is kept. */
-export function rowLog({ name, urn }: Row, ordinary: "status" | "info"): Log {
+/**
+ * Creates the log for a resource's row. `defaultSeverity`: the severity of a line that is neither a warning nor a result. At the level
+ * `debug`, every line is kept.
+ */
+export function rowLog({ name, urn }: Row, defaultSeverity: "status" | "info"): Log {
     const [plain, send] = [prefixedLog(name), sink];
     if (send === undefined || urn === undefined) return plain;
     const level = levelIn(process.env) ?? "normal";
-    // With `--diff`, Pulumi prints lasting messages without their resources. A progress row is narrow, so there the name comes last.
-    const named = (text: string): string =>
-        ordinary === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
+    // With `--diff`, Pulumi prints info and warning messages without their resource, so the name is added. A progress row is narrow, so
+    // there the name comes last.
+    const withName = (text: string): string =>
+        defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
         line(text, from = "normal") {
             const isWarning = DESTRUCTIVE.test(text);
             if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !isWarning) return;
-            const otherwise = from === "quiet" || level === "debug" ? "info" : ordinary;
-            const severity = isWarning ? "warning" : otherwise;
-            const message = printable(severity === "status" ? text : named(text));
+            const severityUnlessWarning = from === "quiet" || level === "debug" ? "info" : defaultSeverity;
+            const severity = isWarning ? "warning" : severityUnlessWarning;
+            const message = printable(severity === "status" ? text : withName(text));
             send({ urn, severity, message }, () => plain.line(text, from));
         },
         warn(text, stage) {
-            const message = printable(named(withStage(text, stage)));
+            const message = printable(withName(withStage(text, stage)));
             send({ urn, severity: "warning", message }, () => plain.warn(text, stage));
         },
         status(text) {

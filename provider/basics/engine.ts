@@ -18,7 +18,7 @@ export class EngineGoneError extends MkeError {
  */
 export async function requireEngine(stage: string, what = "not started"): Promise<void> {
     const address = engineAddress(process.argv);
-    if (address === undefined || !(await refuses(address))) return;
+    if (address === undefined || !(await refusesConnections(address))) return;
     engineIsGone = true;
     throw new EngineGoneError({
         stage,
@@ -28,28 +28,28 @@ export async function requireEngine(stage: string, what = "not started"): Promis
 }
 
 let engineIsGone = false;
-let operations = 0;
+let runningOperations = 0;
 
 /** Runs a resource operation. If the engine has exited, the process exits after its last operation. */
 export async function asOperation<T>(operation: () => Promise<T>): Promise<T> {
-    operations += 1;
+    runningOperations += 1;
     try {
         return await operation();
     } finally {
-        operations -= 1;
+        runningOperations -= 1;
         if (engineIsGone) setImmediate(exitIfIdle);
     }
 }
 
 export function isOperating(): boolean {
-    return operations > 0;
+    return runningOperations > 0;
 }
 
 /** Makes this process exit once its engine has exited and no operation is running. Nothing else would terminate it. */
 export function watchEngine(): void {
     const address = engineAddress(process.argv);
     if (address === undefined) return;
-    const isGone = twiceInARow(() => refuses(address));
+    const isGone = twiceInARow(() => refusesConnections(address));
     const check = async (): Promise<void> => {
         engineIsGone ||= await isGone();
         if (engineIsGone) exitIfIdle();
@@ -67,7 +67,7 @@ export function twiceInARow(check: () => Promise<boolean>): () => Promise<boolea
 }
 
 function exitIfIdle(): void {
-    if (operations === 0 && engineAddress(process.argv) !== undefined) process.exit(1);
+    if (runningOperations === 0 && engineAddress(process.argv) !== undefined) process.exit(1);
 }
 
 interface Address {
@@ -82,7 +82,7 @@ export function engineAddress(argv: readonly string[]): Address | undefined {
 }
 
 /** Only ECONNREFUSED counts. A timeout or another error can be caused by this process or by a busy machine. */
-function refuses({ host, port }: Address): Promise<boolean> {
+function refusesConnections({ host, port }: Address): Promise<boolean> {
     return new Promise((resolve) => {
         const socket = connect({ host, port, timeout: REFUSAL_TIME });
         const settle = (refused: boolean): void => {

@@ -93,7 +93,10 @@ export class InputError extends MkeError {
     readonly retryable = false;
 }
 
-/** A safety rule or the node matrix forbids the next step. The advice states what the operation had already changed, usually nothing. */
+/**
+ * A safety rule or the table of allowed node states (docs/node-matrix.md) forbids the next step. The advice states what the operation
+ * had already changed, usually nothing.
+ */
 export class RefusedError extends MkeError {
     readonly retryable = false;
 }

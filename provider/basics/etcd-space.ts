@@ -7,12 +7,12 @@ const MANUAL = `${documentPath("cli.md")}#defragmenting-etcd`;
 
 export const FREE_ETCD_SPACE = `${FULL} ${DEFRAGMENT}: ${MANUAL}`;
 export const AVOID_FULL_ETCD = `At the quota etcd rejects all writes. ${DEFRAGMENT}, or raise \`quota-backend-bytes\`: ${MANUAL}`;
-/** `pulumi up` cannot change the quota of a full etcd, because it needs the lock. */
+/** `pulumi up` cannot change the quota of a full etcd, because it must first write a Lease to take its lock. */
 export const RAISE_QUOTA =
     "Delete objects that you no longer need, or raise `quota-backend-bytes` in `spec.storage.etcd.extraArgs` in each controller's " +
     "k0s.yaml and restart k0s on one controller at a time. Then run the command again.";
 
-/** The API server passes etcd's message on. */
+/** Matches errors of both etcd and the API server, which passes etcd's message on. */
 export function isOutOfSpace(failure: string): boolean {
     return failure.includes("database space exceeded");
 }

@@ -6,7 +6,7 @@ export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
-    /** `from`: the lowest level that shows the line; default `normal`. Results are `quiet`. */
+    /** `from`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is always shown. */
     line(text: string, from?: LogLevel): void;
     /** Shown at every level. `stage`: the stage whose outcome the warning is, if any. */
     warn(text: string, stage?: string): void;

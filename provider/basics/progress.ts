@@ -6,8 +6,11 @@ import { namingLimit } from "./time-limit";
 /** Milliseconds between the first two progress lines. The pause doubles after each line, up to `LONGEST_PAUSE`. */
 const FIRST_PAUSE = 10_000;
 const LONGEST_PAUSE = 60_000;
-/** Shorter stages would only flicker on a row, and fill a non-interactive log. */
-const NOTICEABLE = 1000;
+/**
+ * Milliseconds before a running stage is shown in Pulumi's display. Shorter stages would only flicker on a row, and fill a
+ * non-interactive log.
+ */
+const STATUS_DELAY = 1000;
 
 function longer(pause: number): number {
     return Math.min(pause * 2, LONGEST_PAUSE);
@@ -49,7 +52,7 @@ export async function tellingProgress<T>(
         log.line(`${name} … ${seconds} s so far${seen === undefined ? "" : `: ${firstLine(seen)}`}`);
     };
     const stop = repeatedly(logProgress, first);
-    const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), NOTICEABLE);
+    const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), STATUS_DELAY);
     try {
         return await action(deadline.withListener((what) => (seen = what)));
     } catch (error) {

@@ -22,7 +22,7 @@ interface Round<Question, Answer> {
 export class Rounds<Question, Answer> {
     private next: Round<Question, Answer> | undefined;
     /** Resolves when the next round may start. */
-    private turn: Promise<void> = Promise.resolve();
+    private nextMayStart: Promise<void> = Promise.resolve();
 
     constructor(
         private readonly find: (questions: readonly Question[]) => Promise<Answer>,
@@ -37,7 +37,7 @@ export class Rounds<Question, Answer> {
 
     private prepare(): Round<Question, Answer> {
         const questions: Question[] = [];
-        return { questions, answer: this.turn.then(() => this.begin(questions)) };
+        return { questions, answer: this.nextMayStart.then(() => this.begin(questions)) };
     }
 
     private begin(questions: readonly Question[]): Promise<Answer> {
@@ -48,8 +48,10 @@ export class Rounds<Question, Answer> {
             () => undefined,
             () => undefined,
         );
-        const over = before(Deadline.after(this.maxWait), ended, () => new Error("late")).catch(() => undefined);
-        this.turn = over.then(() =>
+        const endedOrTimedOut = before(Deadline.after(this.maxWait), ended, () => new Error("late")).catch(
+            () => undefined,
+        );
+        this.nextMayStart = endedOrTimedOut.then(() =>
             questions.length > 1 ? sleep(Math.min(performance.now() - began, MAX_DELAY)) : undefined,
         );
         return answer;

@@ -10,7 +10,10 @@ export const FINDING_HELPER = "finding a helper controller";
 /** Milliseconds. Member lists of one cluster differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];
 
-/** The cluster as one controller reports it. A separately restored controller keeps the CA and UID, but has its own etcd cluster. */
+/**
+ * The cluster as one controller reports it. A separately restored controller keeps the CA and the kube-system UID, but has its own
+ * etcd cluster.
+ */
 interface ClusterIdentity {
     readonly connection: ClusterConnection;
     /** The member names that this controller's etcd lists. */
@@ -21,8 +24,9 @@ interface ClusterIdentity {
 
 /**
  * Requires that all controllers belong to one cluster (safety.md 1). Returns the first connection, if any, and closes the others. The
- * target may be listed under an unknown address, so on disagreement, controllers at `targetAddresses` are ignored. If the rest still
- * disagree, throws a RefusedError that names each of them.
+ * host that the operation changes (the target) has no say, but may be among the connections under another address. So if the
+ * controllers disagree, those at `targetAddresses` are ignored. If the rest still disagree, throws a RefusedError that names each of
+ * them.
  */
 export async function requireSameCluster(
     connections: readonly ClusterConnection[],
@@ -32,8 +36,8 @@ export async function requireSameCluster(
     const identities = await Promise.all(connections.map(readIdentity));
     const own = await targetAddresses().catch(() => []);
     const others = identities.filter(({ addresses }) => !shareAddress(addresses, own));
-    const left = others.map(({ connection }) => connection);
-    if (await isSameCluster(left)) return keepFirst(left, connections);
+    const otherConnections = others.map(({ connection }) => connection);
+    if (await isSameCluster(otherConnections)) return keepFirst(otherConnections, connections);
     closeAll(connections);
     throw disagreement(others);
 }
@@ -43,14 +47,14 @@ async function isSameCluster(connections: readonly ClusterConnection[]): Promise
     if (connections.length <= 1) return true;
     if (new Set(connections.map(identityOf)).size > 1) return false;
     for (const pause of REREAD_PAUSES) {
-        if (await listSameMembers(connections)) return true;
+        if (await haveSameMembers(connections)) return true;
         await sleep(pause);
     }
-    return listSameMembers(connections);
+    return haveSameMembers(connections);
 }
 
-/** A controller that no longer responds contradicts nothing. */
-async function listSameMembers(connections: readonly ClusterConnection[]): Promise<boolean> {
+/** True if all controllers list the same etcd member IDs. A controller that no longer responds is ignored. */
+async function haveSameMembers(connections: readonly ClusterConnection[]): Promise<boolean> {
     const results = await Promise.allSettled(connections.map(({ etcd }) => etcd.members()));
     const lists = results.flatMap((result) => (result.status === "fulfilled" ? [result.value.members] : []));
     return (
@@ -96,15 +100,15 @@ function disagreement(identities: readonly ClusterIdentity[]): RefusedError {
     const names = identities.map(
         ({ connection: { helperFacts: facts } }) => `${facts.clusterId} ${facts.caFingerprint}`,
     );
-    const sameName = new Set(names).size === 1;
+    const haveSameIdAndCa = new Set(names).size === 1;
     return new RefusedError({
         stage: FINDING_HELPER,
-        what: sameName
+        what: haveSameIdAndCa
             ? "the controllers serve different etcd clusters with the same CA and kube-system UID"
             : "the controllers belong to different clusters",
         output: identities.map(describe).join("\n"),
         advice: [
-            sameName
+            haveSameIdAndCa
                 ? "One was restored or started separately from the others. The correct one lists all controllers as members and has the " +
                   "Nodes that are Ready (`k0s kubectl get nodes` on each). Stop k0s on the other (`k0s stop`), or remove it from " +
                   "`cluster.controllers`."

@@ -44,8 +44,9 @@ const batchedReads = new WeakMap<Kube, Rounds<LeaseObject | undefined, Snapshot>
 const MIN_READ_TIME = 1000;
 
 /**
- * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls. Throws if the
- * helper's etcd or API server fails or misses the deadline. Any other member that does not respond is reported as `unhealthy`.
+ * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls. Throws if etcd
+ * or the API server of the connected controller (the helper) fails or misses the deadline. Any other member that does not respond is
+ * reported as `unhealthy`.
  */
 export async function readCluster(
     connection: ClusterConnection,
@@ -53,13 +54,13 @@ export async function readCluster(
     deadline: Deadline,
 ): Promise<ClusterFacts> {
     const { helper, helperFacts, kube } = connection;
-    const late = (): TimeoutError =>
+    const timeoutError = (): TimeoutError =>
         new TimeoutError({ stage: "inspecting the cluster", host: helper.address, what: "no response in time" });
     const rounds = batchedReads.get(kube) ?? new Rounds((leases) => readSnapshot(connection, leases));
     batchedReads.set(kube, rounds);
     const end = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
     try {
-        const { members, witnesses, ...seen } = await before(end, rounds.ask(lease), late);
+        const { members, witnesses, ...seen } = await before(end, rounds.ask(lease), timeoutError);
         const healthOf = (id: bigint): MemberHealth =>
             isHealthy(witnesses.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
         const listed = membersWith(helperFacts, members);
@@ -75,22 +76,23 @@ async function readSnapshot(
     leases: readonly (LeaseObject | undefined)[],
 ): Promise<Snapshot> {
     const { kube, etcd } = connection;
-    const wanted = leases.filter((lease) => lease !== undefined);
+    const lockLeases = leases.filter((lease) => lease !== undefined);
     const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
     // These requests share one connection in sequence, because opening another would take just as long.
     const others = controlNodes.then(async () => ({ etcdMembers: await kube.etcdMembers(), mke: await kube.hasMke() }));
     const kubelets = readNodes(kube);
-    const beats = async (): Promise<Heartbeats> => ({ ...(await kubelets), ...(await others) });
+    const readHeartbeats = async (): Promise<Heartbeats> => ({ ...(await kubelets), ...(await others) });
     const witnesses = Promise.all([status, members, controlNodes]).then(async ([{ memberId }, list, objects]) => {
-        const asked = list.members.map(async ({ id, name, peerUrls }) => {
-            if (id === memberId) return [id, await probeApiServer(kube, wanted)] as const;
+        const probes = list.members.map(async ({ id, name, peerUrls }) => {
+            if (id === memberId) return [id, await probeApiServer(kube, lockLeases)] as const;
             const peerHosts = peerUrls.map(hostOf);
-            const ask = (): Promise<MemberProbe> => probeMember(connection, apiAddresses(peerHosts, objects), wanted);
-            return [id, await askUnlessDead(kube, { id, name, peerHosts }, ask, beats)] as const;
+            const ask = (): Promise<MemberProbe> =>
+                probeMember(connection, apiAddresses(peerHosts, objects), lockLeases);
+            return [id, await askUnlessDead(kube, { id, name, peerHosts }, ask, readHeartbeats)] as const;
         });
-        return new Map(await Promise.all(asked));
+        return new Map(await Promise.all(probes));
     });
-    const [found, { leaderId, dbSize }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
+    const [probesByMember, { leaderId, dbSize }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
         witnesses,
         status,
         members,
@@ -100,7 +102,7 @@ async function readSnapshot(
     ]);
     return {
         members: list,
-        witnesses: found,
+        witnesses: probesByMember,
         leaderId,
         alarms,
         etcdSpace: { size: dbSize, quota: etcdQuotaOf(connection.config) },
@@ -112,7 +114,10 @@ async function readSnapshot(
     };
 }
 
-/** Records the time of these responses, because probing the members may take seconds longer. */
+/**
+ * Reads the Nodes and their heartbeat Leases. `now` is taken here, because probing the etcd members may take seconds longer, which
+ * would make the heartbeats look older.
+ */
 async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "now">> {
     const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASES)]);
     const renewed = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
@@ -172,8 +177,8 @@ async function readLeases(kube: Kube, leases: readonly LeaseObject[]): Promise<r
     const [first] = leases;
     if (first === undefined) return [];
     if (leases.length > 1) return kube.leases(first.namespace, selectorFor(leases));
-    const shown = await kube.lease(first.namespace, first.name);
-    return shown === undefined ? [] : [shown];
+    const returned = await kube.lease(first.namespace, first.name);
+    return returned === undefined ? [] : [returned];
 }
 
 /** A selector for the labels that all of the Leases share. */
@@ -187,19 +192,22 @@ function selectorFor([first, ...others]: readonly LeaseObject[]): string {
 /** A member is healthy if its own API server returns this cluster's ID and the operation's Lease (safety.md 9). */
 function isHealthy(probe: MemberProbe | undefined, clusterId: string, lease: LeaseObject | undefined): boolean {
     if (typeof probe !== "object" || probe.clusterId !== clusterId) return false;
-    return lease === undefined || probe.leases.some((shown) => isSameOrRenewed(shown, lease));
+    return lease === undefined || probe.leases.some((returned) => isSameOrRenewed(returned, lease));
 }
 
 /** Accepts a Lease that was renewed since. Revisions only increase within one etcd cluster, and no other cluster has this holder. */
-function isSameOrRenewed(shown: LeaseObject, written: LeaseObject): boolean {
+function isSameOrRenewed(returned: LeaseObject, written: LeaseObject): boolean {
     return (
-        shown.uid === written.uid &&
-        shown.holder === written.holder &&
-        Number(shown.resourceVersion) >= Number(written.resourceVersion)
+        returned.uid === written.uid &&
+        returned.holder === written.holder &&
+        Number(returned.resourceVersion) >= Number(written.resourceVersion)
     );
 }
 
-/** The record matters, and costs a request, only while versions differ. */
+/**
+ * Reads the kube-system annotation that records an upgrade in progress. The request is skipped unless the controllers' k0s versions
+ * differ.
+ */
 async function readUpgrade(
     { kube, helperFacts }: ClusterConnection,
     controlNodes: ClusterFacts["controlNodes"],

@@ -24,8 +24,8 @@ import { caFingerprint } from "../adapters/host/probe";
 import { requireOwnEtcd } from "./storage";
 
 const CONFIG_FLAG = /^(--config|-c)(=|$)/;
-/** Milliseconds to wait for etcd's error after the API server has failed, because it is the more specific one. */
-const ETCD_EXPLAINS_WITHIN = 1000;
+/** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
+const ETCD_ERROR_WAIT = 1000;
 
 /** A connection to a cluster through one of its controllers, called the helper. */
 export interface ClusterConnection {
@@ -79,10 +79,10 @@ export class Unusable extends Error {}
 /** The controller serves a different cluster than the requested one. */
 export class OtherCluster extends Unusable {}
 
-/** The controller has the pinned cluster ID, but not the pinned CA. */
+/** The controller has the cluster ID that the program or the state expects, but another CA. */
 export class OtherCa extends OtherCluster {}
 
-/** The host has no cluster, or is the operation's target. This does not indicate an unreachable cluster. */
+/** The host has no cluster, or is the host that the operation changes. This does not indicate an unreachable cluster. */
 export class NoCluster extends Unusable {}
 
 /** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
@@ -172,23 +172,24 @@ export async function readAhead(
 }
 
 /**
- * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `early` has them. Throws
+ * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `prefetched` has them. Throws
  * `Unusable` if the host is not a running controller.
  */
 export async function openController(
     host: HostView,
     facts: HostFacts,
-    early: Material | undefined,
+    prefetched: Material | undefined,
     deadline: Deadline,
     clients: ControllerClients = realClients,
 ): Promise<OpenController> {
     const { dataDir, invocationId } = controllerStatus(facts);
-    const material = early?.dataDir === dataDir ? early : await readMaterial(host, dataDir, deadline, clients);
+    const material =
+        prefetched?.dataDir === dataDir ? prefetched : await readMaterial(host, dataDir, deadline, clients);
     const { credentials, runtime, forEtcd } = material;
     requireOwnEtcd(host.address, facts.status, runtime?.spec?.nodeConfig);
     const etcdCredentials = await forEtcd;
     const own = ownServer(runtime?.spec?.nodeConfig, credentials.server);
-    const others = new Map<string, Kube>();
+    const clientsByAddress = new Map<string, Kube>();
     const open = (address: string, timeout?: number): Kube =>
         clients.kube(host, credentials, {
             server: { host: address, port: own.port },
@@ -197,13 +198,13 @@ export async function openController(
     const etcd = await clients.etcd(host, etcdCredentials, {});
     const kube = open(own.host);
     return {
-        // Pin only the machine ID, because an operation on the helper may change its marker meanwhile.
+        // Pin only the machine ID, because an operation on the helper may rewrite its ownership file (the marker) meanwhile.
         helper: host.onMachine({ machineId: facts.machineId }),
         ...{ kube, etcd, runtime, apiPort: own.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
-            const known = others.get(key) ?? open(address, timeout);
-            others.set(key, known);
+            const known = clientsByAddress.get(key) ?? open(address, timeout);
+            clientsByAddress.set(key, known);
             return known;
         },
         etcdAt: (other, timeout) => clients.etcd(other, etcdCredentials, { timeout }),
@@ -214,7 +215,7 @@ export async function openController(
             invocationId !== "" &&
             status.invocationId === invocationId,
         close() {
-            for (const one of [kube, etcd, ...others.values()]) one.close();
+            for (const one of [kube, etcd, ...clientsByAddress.values()]) one.close();
         },
     };
 }
@@ -223,13 +224,13 @@ export async function openController(
 export type Described = Pick<ClusterConnection, "helperFacts" | "config" | "lostConfig">;
 
 /**
- * Throws `Unusable` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on. `early`:
- * the result of `readAhead` in the same inspection.
+ * Throws `Unusable` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on.
+ * `prefetched`: the result of `readAhead` in the same inspection.
  */
 export async function describeController(
     opened: OpenController,
     facts: HostFacts,
-    early: Material | undefined,
+    prefetched: Material | undefined,
     deadline: Deadline,
 ): Promise<Described> {
     const { helper, runtime } = opened;
@@ -237,7 +238,9 @@ export async function describeController(
     const service = serviceOf(facts);
     const [written, identity] = await Promise.all([
         readConfig(runtime, service.args ?? [], (path) =>
-            early !== undefined && path === CONFIG_PATH ? early.usualConfig : readYaml(helper, path, deadline),
+            prefetched !== undefined && path === CONFIG_PATH
+                ? prefetched.usualConfig
+                : readYaml(helper, path, deadline),
         ),
         identify(opened),
     ]);
@@ -279,7 +282,7 @@ export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "et
     listed.catch(() => undefined);
     const voter = statusOfVoter(etcd);
     const uid = kube.clusterId().catch(async (error: unknown) => {
-        await Promise.race([voter, sleep(ETCD_EXPLAINS_WITHIN, undefined, { ref: false })]);
+        await Promise.race([voter, sleep(ETCD_ERROR_WAIT, undefined, { ref: false })]);
         throw error;
     });
     const [clusterId, status] = await Promise.all([uid, voter]);
@@ -296,19 +299,22 @@ async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
     throw new NoLeader(members.flatMap(({ learner, peerUrls }) => (learner ? [] : peerUrls.slice(0, 1))));
 }
 
-/** A missing file counts as empty only if no flag names it, because k0s then uses its defaults (k0s 1.36.3, cfgvars.go). */
+/**
+ * Reads the k0s.yaml that k0s was started with. A missing file counts as empty only if no flag names it, because k0s then uses its
+ * defaults (k0s 1.36.3, cfgvars.go).
+ */
 async function readConfig(
     runtime: RuntimeConfig | undefined,
     args: readonly string[],
     read: (path: string) => Promise<unknown>,
 ): Promise<Pick<ClusterConnection, "config" | "lostConfig">> {
-    const inForce = runtime?.spec?.nodeConfig;
+    const effectiveConfig = runtime?.spec?.nodeConfig;
     const path = runtime?.spec?.k0sVars?.StartupConfigPath;
-    if (path === undefined || !path.startsWith("/")) return { config: inForce };
+    if (path === undefined || !path.startsWith("/")) return { config: effectiveConfig };
     const written = await read(path);
     const isNamed = path !== CONFIG_PATH || args.some((arg) => CONFIG_FLAG.test(arg));
-    if (written === undefined && isNamed) return { config: inForce, lostConfig: path };
-    return { config: handOnConfig(written ?? {}, inForce) };
+    if (written === undefined && isNamed) return { config: effectiveConfig, lostConfig: path };
+    return { config: handOnConfig(written ?? {}, effectiveConfig) };
 }
 
 /** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */

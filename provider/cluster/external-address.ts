@@ -1,4 +1,4 @@
-/** Finds out which controllers respond at the external address. Each has a serving certificate of its own. */
+/** Finds out which controllers respond behind `spec.api.externalAddress`. Each controller is recognised by its serving certificate. */
 import { isIP } from "node:net";
 import type { HostView } from "../adapters/host";
 import { servedCertificate } from "../adapters/host/serves-tls";
@@ -11,13 +11,19 @@ import type { ClusterConnection } from "./controller";
 
 const HANDSHAKE_TIMEOUT = 3000;
 const RESOLVE_TIMEOUT = 15_000;
-/** A host makes up to `ROUNDS` times `CONNECTIONS` handshakes, which miss one of three targets in 1 of 17,000 cases. */
+/**
+ * A host makes up to `ROUNDS` times `CONNECTIONS` handshakes, so the chance of never reaching a given controller out of three is about
+ * 1 in 17,000.
+ */
 const [ROUNDS, CONNECTIONS] = [8, 3];
 
 export interface Sampling {
     readonly cluster: ClusterConnection;
     readonly clusterFacts: ClusterFacts;
-    /** Several, because a balancer without hairpin support drops a connection that it sends back to its source. */
+    /**
+     * The hosts to connect from. Several are needed, because a load balancer without hairpin support drops a connection that it sends
+     * back to its source.
+     */
     readonly sources: readonly HostView[];
 }
 
@@ -28,14 +34,14 @@ export async function sampleAddress(
 ): Promise<AddressSample[]> {
     const external = externalServerOf(cluster.config);
     if (external === undefined) return [];
-    const known = await Promise.all(
+    const memberCertificates = await Promise.all(
         clusterFacts.members.map(async (member) => ({
             id: member.id,
             certificate: await certificateOf(member, cluster, clusterFacts),
         })),
     );
     const memberWith = (served: string): bigint | "unknown" => {
-        const [member, ...others] = known.filter(({ certificate }) => certificate === served);
+        const [member, ...others] = memberCertificates.filter(({ certificate }) => certificate === served);
         return member !== undefined && others.length === 0 ? member.id : "unknown";
     };
     const samples: AddressSample[] = [];
@@ -57,7 +63,10 @@ export async function sampleAddress(
     return samples;
 }
 
-/** A cloud's balancer has one IP address per zone, and sshd would always use the first that accepts. */
+/**
+ * Resolves the name on the source host. A cloud load balancer has one IP address per zone, and an SSH port forward to its name would
+ * always use the first address that accepts.
+ */
 async function resolveOn(source: HostView, host: string): Promise<string[]> {
     const found =
         isIP(host) === 0 ? await optional(source.resolve([host], Deadline.after(RESOLVE_TIMEOUT))) : undefined;

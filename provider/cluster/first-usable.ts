@@ -8,8 +8,8 @@ export type Inspected = { readonly connection: ClusterConnection } | Skipped;
 const HEAD_START = 3000;
 
 /**
- * Tries the candidates in order, and all remaining ones at once if that takes long, so that their timeouts do not add up. Returns the
- * first connection, if any, and the failures until then.
+ * Tries the candidate controllers in order, and all remaining ones at once if that takes long, so that their timeouts do not add up.
+ * Returns the first connection, if any, and the failures until then.
  */
 export async function firstUsable<T>(
     candidates: readonly T[],
@@ -17,7 +17,7 @@ export async function firstUsable<T>(
     headStart = HEAD_START,
 ): Promise<{ connection: ClusterConnection | undefined; failures: Skipped[] }> {
     const stop = new AbortController();
-    const slow = sleep(headStart, undefined, { signal: stop.signal }).catch(() => undefined);
+    const headStartOver = sleep(headStart, undefined, { signal: stop.signal }).catch(() => undefined);
     const failures: (Skipped | undefined)[] = [];
     let connection: ClusterConnection | undefined;
     let onFound = (): void => undefined;
@@ -35,7 +35,7 @@ export async function firstUsable<T>(
     for (const [index, candidate] of candidates.entries()) {
         if (connection !== undefined) break;
         attempts.push(attempt(candidate, index));
-        await Promise.race([attempts[index], slow]);
+        await Promise.race([attempts[index], headStartOver]);
     }
     await Promise.race([found, Promise.all(attempts)]);
     stop.abort();

@@ -1,3 +1,7 @@
+/**
+ * Finds the helper: an existing controller through which an operation reaches the Kubernetes API and etcd. The target is the host that
+ * the operation changes. The pins are the cluster ID and CA fingerprint that the program or the state expects.
+ */
 import { before, type Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
 import { shareAddress } from "../model/addresses";
@@ -29,7 +33,10 @@ export type { ClusterConnection } from "./controller";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_LIMIT = 20_000;
-/** Milliseconds that the other candidates get to contradict the first usable one. A running controller responds within two seconds. */
+/**
+ * Milliseconds that the other candidates get to respond once one is usable, in case they report a different cluster. A running
+ * controller responds within two seconds.
+ */
 const OTHERS_LIMIT = 8_000;
 /** Replaces `OTHERS_LIMIT` for a host that has already timed out in this run. */
 const SILENT_LIMIT = 250;
@@ -39,7 +46,7 @@ const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
 export interface HelperRequest {
-    /** In the order they are tried. */
+    /** The controllers that may become the helper, in the order in which they are tried. */
     readonly candidates: readonly ControllerAddress[];
     /** The `host` of the node that the operation changes, if any. It is skipped as a candidate. */
     readonly target: string | undefined;
@@ -47,8 +54,8 @@ export interface HelperRequest {
     readonly itself?: readonly string[];
     readonly pins: Pins;
     /**
-     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and on first contact, all
-     * responding controllers must agree (safety.md 1).
+     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and while no cluster ID
+     * is pinned, all responding controllers must agree (safety.md 1).
      */
     readonly onlyToRead?: boolean;
     /** Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be ignored. */
@@ -60,8 +67,9 @@ export interface HelperRequest {
     readonly dataDir?: string;
     readonly k0sPath?: string;
     /**
-     * Allows the target to be its own helper, if it is etcd's only member and every other candidate is blank, never joined or recorded
-     * as removed. Any other unresponsive candidate might hold the real cluster.
+     * The target's address and credentials. If set, the target may be its own helper, provided that it is etcd's only member and every
+     * other candidate has no controller installed, has never joined, or is recorded in the cluster as removed. Any other unresponsive
+     * candidate might hold the real cluster.
      */
     readonly alone?: ControllerAddress;
     /** Discovers more controllers from the cluster if no candidate is usable. `onProbed` receives the target's facts. */
@@ -84,24 +92,29 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const search: Search = { skipped: [] };
     const { skipped } = search;
     const newKey = new NewHostKey(request.pins.caFingerprint ? request.alone : undefined, request.candidates);
-    const among = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
-        findAmong(request, withoutKnown(candidates, skipped), skipped, deadline);
+    const tryCandidates = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
+        findAmong(request, untriedCandidates(candidates, skipped), skipped, deadline);
     const connection =
-        (await among(request.candidates)) ??
-        (await among(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
+        (await tryCandidates(request.candidates)) ??
+        (await tryCandidates(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
         (await retrySkipped(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
         (await connectAlone(request, search, deadline).catch(newKey.rethrow)) ??
-        // The record of a restore only shortens waits, so no change fails because of it.
+        // Hosts named in `pulumi-mke restore --gone` got only a short timeout. Give them the full time before failing a change.
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (newKey.error !== undefined) throw newKey.error;
     const { target, pins, alone } = request;
-    const asking = { target, mayBeLast: alone !== undefined, isKnown: pins.clusterId !== undefined, own: search.own };
-    // The run may have learned of a restore only after a host had failed.
+    const searchContext = {
+        target,
+        mayBeLast: alone !== undefined,
+        isKnown: pins.clusterId !== undefined,
+        own: search.own,
+    };
+    // This run may have learned that a restore declared a host gone only after the connection to that host had failed.
     const isLost = ({ host, condition }: Skipped): boolean =>
         condition === "unreachable" && request.onlyToRead === true && request.silent?.isLost(host) === true;
     throw noHelper(
-        asking,
+        searchContext,
         skipped.map((one) => (isLost(one) ? skippedFor(one.host, new LostHostError(one.host)) : one)),
     );
 }
@@ -109,7 +122,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
 /** What a search for a helper has found so far. */
 interface Search {
     readonly skipped: Skipped[];
-    /** The target, if it is a controller. */
+    /** The state of the target, if it is a controller. */
     own?: Skipped;
 }
 
@@ -118,7 +131,10 @@ function possibleMembers({ skipped }: Search): Skipped[] {
     return skipped.filter(({ hasNoCluster, neverJoined }) => !hasNoCluster && neverJoined !== true);
 }
 
-/** If other controllers are unusable too, an unreachable target is reported as one of them. */
+/**
+ * Asks the target for more controllers. If it is unreachable and other controllers are unusable too, its failure is saved in
+ * `search.own` instead of thrown, so that one error lists them all.
+ */
 async function lastResort(
     request: HelperRequest,
     search: Search,
@@ -156,45 +172,58 @@ async function retrySkipped(
     const hosts = candidates.map(({ host }) => host);
     request.log.line(`retrying with a longer timeout: ${hosts.join(", ")}`);
     skipped.splice(0, Infinity, ...skipped.filter(({ host }) => !hosts.includes(host)));
-    const { silent: _, ...patient } = request;
-    return findAmong({ ...patient, candidateLimit: deadline.remaining }, candidates, skipped, deadline);
+    const { silent: _, ...withoutShortTimeouts } = request;
+    return findAmong({ ...withoutShortTimeouts, candidateLimit: deadline.remaining }, candidates, skipped, deadline);
 }
 
-/** Listed controllers that do not respond, or whose k0s does not, count as gone if the cluster has recorded their removal. */
+/**
+ * Uses the target as its own helper, if it is etcd's only member. Every other listed controller whose SSH or k0s does not respond must
+ * be recorded in the cluster as removed.
+ */
 async function connectAlone(
     request: HelperRequest,
     search: Search,
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
-    const away = possibleMembers(search);
+    const otherControllers = possibleMembers(search);
     if (request.alone === undefined || search.own?.isAway === true) return undefined;
-    // A controller whose k0s responds contradicts the target.
-    if (!away.every(({ isAway, isSilent }) => isAway || isSilent)) return undefined;
+    // If another controller's k0s responds, the target may not be the only controller.
+    if (!otherControllers.every(({ isAway, isSilent }) => isAway || isSilent)) return undefined;
     const { host, connection: login } = request.alone;
     // Never use a cached inspection here, because no other controller can confirm it.
-    const asked = { controller: { host, connection: login }, onlyToRead: false, deadline, limit: deadline.remaining };
+    const controllerRequest = {
+        controller: { host, connection: login },
+        onlyToRead: false,
+        deadline,
+        limit: deadline.remaining,
+    };
     let facts: HostFacts | undefined;
-    const connection = await connectThrough(request, asked, (found) => void (facts = found)).catch((error: unknown) => {
-        if (error instanceof NoCluster) return undefined;
-        if (error instanceof OtherCluster && away.length === 0) throw new OtherClusterError(host, error);
-        const isDown = error instanceof MkeError || error instanceof Unusable;
-        const isCertain = isDown && away.length === 0 && !(error instanceof AwayError) && !deadline.expired;
-        if (isCertain && !(error instanceof UnsupportedStorageError)) throw new LoneControllerError(host, error);
-        // The target may be unusable only because the other controllers are unavailable.
-        if (!(error instanceof Unusable)) throw error;
-        search.own = skippedFor(host, error, facts);
-        return undefined;
-    });
+    const connection = await connectThrough(request, controllerRequest, (found) => void (facts = found)).catch(
+        (error: unknown) => {
+            if (error instanceof NoCluster) return undefined;
+            if (error instanceof OtherCluster && otherControllers.length === 0)
+                throw new OtherClusterError(host, error);
+            const isDown = error instanceof MkeError || error instanceof Unusable;
+            const isLoneControllerDown =
+                isDown && otherControllers.length === 0 && !(error instanceof AwayError) && !deadline.expired;
+            if (isLoneControllerDown && !(error instanceof UnsupportedStorageError))
+                throw new LoneControllerError(host, error);
+            // The target may be unusable only because the other controllers are unavailable.
+            if (!(error instanceof Unusable)) throw error;
+            search.own = skippedFor(host, error, facts);
+            return undefined;
+        },
+    );
     if (connection === undefined) return undefined;
     try {
         const { members } = await connection.etcd.members();
-        if (members.length === 1 && (await allRemoved(connection, members, away))) return connection;
+        if (members.length === 1 && (await allRemoved(connection, members, otherControllers))) return connection;
     } catch (error) {
         connection.close();
         throw error;
     }
     connection.close();
-    // The target serves, so there is no outage to describe.
+    // The target's API server and etcd work, so there is no outage to describe.
     if (search.own !== undefined) search.own = { ...search.own, condition: undefined };
     return undefined;
 }
@@ -202,14 +231,14 @@ async function connectAlone(
 async function allRemoved(
     { kube, helperFacts: { etcdClusterId } }: ClusterConnection,
     members: readonly Pick<Member, "id">[],
-    away: readonly Skipped[],
+    otherControllers: readonly Skipped[],
 ): Promise<boolean> {
-    if (away.length === 0) return true;
+    if (otherControllers.length === 0) return true;
     const removed = removedIn(await kube.clusterAnnotations());
-    return away.every(({ host }) => wasRemoved(removed, host, { etcdClusterId, members }));
+    return otherControllers.every(({ host }) => wasRemoved(removed, host, { etcdClusterId, members }));
 }
 
-function withoutKnown(candidates: readonly ControllerAddress[], skipped: readonly Skipped[]): ControllerAddress[] {
+function untriedCandidates(candidates: readonly ControllerAddress[], skipped: readonly Skipped[]): ControllerAddress[] {
     const known = new Set(skipped.map(({ host }) => host));
     return candidates.filter(({ host }) => !known.has(host) && known.add(host));
 }
@@ -299,10 +328,10 @@ function skippedAsTarget({ helper }: ClusterConnection): Skipped {
 }
 
 function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
-    // A blank host probably has yet to join. If no helper is found, the error lists every candidate anyway.
-    const from = one.isBlank === true || one.condition === "lost" ? "debug" : "normal";
+    // A host without a controller service probably has yet to join. If no helper is found, the error lists every candidate anyway.
+    const logLevel = one.isBlank === true || one.condition === "lost" ? "debug" : "normal";
     // Skipping the target is expected, so it is not logged.
-    if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, from);
+    if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, logLevel);
     skipped.push(one);
 }
 
@@ -325,31 +354,35 @@ async function connectCandidate(
     onProbed: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
     if (candidate.host === request.target) throw new NoCluster(IS_TARGET);
-    const isOther = (): NoCluster => new NoCluster(IS_TARGET_TOO);
-    if (request.itself?.includes(candidate.host)) throw isOther();
-    const refuse = (facts: HostFacts): void => {
-        if (request.target !== undefined && shareAddress(facts.addresses, [request.target])) throw isOther();
+    const targetAliasError = (): NoCluster => new NoCluster(IS_TARGET_TOO);
+    if (request.itself?.includes(candidate.host)) throw targetAliasError();
+    const checkFacts = (facts: HostFacts): void => {
+        if (request.target !== undefined && shareAddress(facts.addresses, [request.target])) throw targetAliasError();
         onProbed(facts);
     };
     const limit = request.candidateLimit ?? CANDIDATE_LIMIT;
-    const asked = { controller: candidate, onlyToRead: needsOnlyOneController(request), deadline, limit };
-    return connectThrough(request, asked, refuse);
+    const controllerRequest = { controller: candidate, onlyToRead: needsOnlyOneController(request), deadline, limit };
+    return connectThrough(request, controllerRequest, checkFacts);
 }
 
 async function connectThrough(
     request: HelperRequest,
-    asked: Omit<ControllerRequest, "paths">,
-    refuse: (facts: HostFacts) => void,
+    controllerRequest: Omit<ControllerRequest, "paths">,
+    checkFacts: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
-    const { host } = asked.controller;
+    const { host } = controllerRequest.controller;
     const found = await unlessLost(host === request.target ? undefined : request.silent, host, async () => {
-        const controller = await findController({ ...asked, paths: { dataDir, k0sPath } }, openHost, clients);
+        const controller = await findController(
+            { ...controllerRequest, paths: { dataDir, k0sPath } },
+            openHost,
+            clients,
+        );
         request.silent?.delete(host);
         request.silent?.declareLost(lostHostsIn(controller.facts.marker));
         return controller;
     });
-    refuse(found.facts);
+    checkFacts(found.facts);
     const connection = found.connect();
     const mismatch = pinMismatch(request.pins, connection);
     if (mismatch === undefined) return connection;

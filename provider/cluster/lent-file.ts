@@ -1,3 +1,4 @@
+/** Copies a file, such as the k0s binary, from an existing controller (the helper) for use on other hosts. */
 import type { Readable } from "node:stream";
 import type { Host } from "../adapters/host";
 import { Spool } from "../adapters/local/spool";

@@ -3,7 +3,10 @@ import { ConnectionError } from "../basics/errors";
 import type { SilentHosts } from "../model/silent-hosts";
 import { AwayError } from "./shared-controller";
 
-/** Milliseconds for a host that was declared gone: another machine may have its address by now. */
+/**
+ * Milliseconds to wait for a host that `pulumi-mke restore --gone` has named. It is still tried, because another machine may have its
+ * address by now.
+ */
 const GRACE = 3000;
 
 /** The host does not respond, and `pulumi-mke restore --gone` has named it. */
@@ -14,8 +17,8 @@ export class LostHostError extends AwayError {
 }
 
 /**
- * Runs an attempt to reach the host. A host that was declared gone gets one short attempt per run, also if the run learns of the
- * restore while the attempt is waiting.
+ * Runs an attempt to reach the host. A host that was declared gone gets one short attempt per run, and an attempt in progress is cut
+ * short if the run learns of the restore meanwhile. `silent`: the run's list of unresponsive and gone hosts.
  */
 export async function unlessLost<T>(
     silent: SilentHosts | undefined,

@@ -7,8 +7,9 @@ import type { ClusterConnection } from "./controller";
 export type EtcdMemberSeen = EtcdMembers["members"][number];
 
 /**
- * Reads etcd's members through the helper (safety.md 2). Throws a retryable ConnectionError if the helper has since left or now serves
- * a different etcd cluster: a departing member keeps responding briefly, but its list is no longer authoritative.
+ * Reads etcd's members through the connected controller, called the helper (safety.md 2). Throws a retryable ConnectionError if the
+ * helper has since left or now serves a different etcd cluster: a departing member keeps responding briefly, but its list is no longer
+ * authoritative.
  */
 export async function readMembers({
     helperFacts,

@@ -1,3 +1,7 @@
+/**
+ * The errors for an operation that finds no helper: an existing controller through which to reach the cluster. The target is the host
+ * that the operation changes.
+ */
 import { adviceOnDates } from "../basics/certificate-dates";
 import { documentPath } from "../basics/documents";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
@@ -42,7 +46,7 @@ export class OtherClusterError extends RefusedError {
     }
 }
 
-/** No listed host is a controller, and no pin names a cluster. */
+/** No listed host is a controller, and neither the program nor the state names a cluster. */
 export class NoClusterError extends RefusedError {}
 
 /** No listed host is a controller, but the program or the state names a cluster. */
@@ -64,7 +68,7 @@ export interface Skipped extends ControllerState {
     readonly isSilent?: boolean;
     /** The SSH login succeeded, but the inspection timed out. */
     readonly isSlow?: boolean;
-    /** It has the pinned cluster ID, and another CA. */
+    /** The candidate has the expected cluster ID, but another CA. */
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
     readonly unsupported?: UnsupportedStorageError;
@@ -116,40 +120,43 @@ export function noHelper({ target, mayBeLast, isKnown, own }: SearchContext, can
     const [unsupported] = skipped.flatMap((one) => one.unsupported ?? []);
     if (unsupported !== undefined) return unsupported;
     const hasNoController = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
-    const isNew = hasNoController && !isKnown;
+    const isNewCluster = hasNoController && !isKnown;
     const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
     const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
     const outage = hasNoController || adviceOnDates(output) !== undefined ? undefined : describeOutage(states);
     const details = {
         stage: FINDING_HELPER,
-        host: isNew ? target : undefined,
-        what: describeFailure(skipped.length, isNew),
+        host: isNewCluster ? target : undefined,
+        what: describeFailure(skipped.length, isNewCluster),
         output,
-        advice: isNew
+        advice: isNewCluster
             ? firstControllerAdvice()
             : hasNoController
-              ? REPLACED
+              ? CONTROLLERS_CHANGED_ADVICE
               : (adviceOnDates(output) ??
                 otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
         ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
-    if (isNew) return new NoClusterError(details);
+    if (isNewCluster) return new NoClusterError(details);
     if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
     return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
 }
 
-function describeFailure(named: number, isNew: boolean): string {
-    if (named === 0) return "no controller is listed";
-    return isNew ? `${NONE_USABLE}: there is no cluster behind cluster.controllers` : NONE_USABLE;
+function describeFailure(listedCount: number, isNewCluster: boolean): string {
+    if (listedCount === 0) return "no controller is listed";
+    return isNewCluster ? `${NONE_USABLE}: there is no cluster behind cluster.controllers` : NONE_USABLE;
 }
 
-/** The hosts in the state used to be controllers. A resource that has left the program is deleted with that outdated list. */
-const REPLACED =
+/**
+ * For listed hosts that are no longer controllers. Pulumi deletes a resource with its stored inputs, so a resource that was removed
+ * from the program still uses its old `cluster.controllers`.
+ */
+const CONTROLLERS_CHANGED_ADVICE =
     "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
     "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
 
-/** For the common first mistake of declaring a cluster that consists only of blank machines. */
+/** For the common first mistake of declaring a cluster that consists only of machines without k0s. */
 function firstControllerAdvice(): string {
     return (
         "If there is a cluster, name a running controller of it. To replace every host of an MkeControlPlane, list the old and the new " +

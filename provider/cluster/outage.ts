@@ -31,7 +31,7 @@ export type Outage = Pick<ErrorDetails, "what" | "advice" | "topic">;
 
 const RESTORING = `${documentPath("backups.md")}#restoring`;
 
-/** The condition of a probed host that does not serve. */
+/** The condition of a host that SSH reaches, but whose API server or etcd is unusable. */
 export function conditionOf({ units: { controller }, data, status }: HostFacts): Condition {
     if (controller === undefined) return "blank";
     if (status.state === "answers") return "running";
@@ -45,24 +45,27 @@ export function describeOutage(states: readonly ControllerState[]): Outage | und
     const hostsThatAre = (...conditions: readonly Condition[]): string[] =>
         controllers.flatMap(({ host, condition }) => (condition && conditions.includes(condition) ? [host] : []));
     const voters = states.find(({ votersWithoutLeader }) => votersWithoutLeader?.length)?.votersWithoutLeader;
-    const isExplained = controllers.length > 0 && controllers.every(({ condition }) => condition !== undefined);
-    if (voters === undefined && !isExplained) return undefined;
+    const areAllConditionsKnown =
+        controllers.length > 0 && controllers.every(({ condition }) => condition !== undefined);
+    if (voters === undefined && !areAllConditionsKnown) return undefined;
     if (hostsThatAre("lost").length > 0) return afterRestore(hostsThatAre("lost"));
 
     const [running, stopped] = [hostsThatAre("running"), hostsThatAre("stopped")];
     const total = voters?.length ?? controllers.length;
     const missing = majority(total) - running.length - stopped.length;
     if (missing <= 0) return stopped.length > 0 ? stoppedControllers(stopped) : notServing(running);
-    const present = controllers
+    const presentAddresses = controllers
         .filter(({ host }) => [...running, ...stopped].includes(host))
         .flatMap(({ host, addresses = [] }) => [host, ...addresses]);
-    const absent = (voters ?? controllers.map(({ host }) => host)).filter((host) => !shareAddress([host], present));
+    const absentVoters = (voters ?? controllers.map(({ host }) => host)).filter(
+        (host) => !shareAddress([host], presentAddresses),
+    );
     const unreachable = hostsThatAre("unreachable");
     // Controllers that do not respond to SSH may still have quorum among themselves.
     if (voters === undefined && unreachable.length >= majority(total)) return unknownState(unreachable);
     const erased = states.filter(({ condition }) => condition === "blank" || condition === "no-data");
     const erasedAddresses = erased.flatMap(({ host, addresses = [] }) => [host, ...addresses]);
-    const recoverable = absent.filter((host) => !shareAddress([host], erasedAddresses));
+    const recoverable = absentVoters.filter((host) => !shareAddress([host], erasedAddresses));
     return lostQuorum({ total, missing, stopped, recoverable });
 }
 
@@ -117,8 +120,8 @@ interface LostQuorum {
 
 function lostQuorum({ total, missing, stopped, recoverable }: LostQuorum): Outage {
     const needed = majority(total);
-    const gone = recoverable.map((host) => ` --gone ${shellWord(host)}`).join("");
-    const restore = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${gone}\` (${RESTORING}).`;
+    const goneFlags = recoverable.map((host) => ` --gone ${shellWord(host)}`).join("");
+    const restore = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${goneFlags}\` (${RESTORING}).`;
     const start = stopped.length > 0 ? ` ${startAdvice(stopped)} as well.` : "";
     return {
         what: `etcd has lost quorum: it needs ${needed} of its ${total} members, and has ${needed - missing}`,

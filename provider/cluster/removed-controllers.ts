@@ -1,10 +1,14 @@
+/**
+ * Records removed controllers in the cluster, so that a controller that is still listed but does not respond can be told from an
+ * outage.
+ */
 import { normalAddress, shareAddress, sharedAddresses } from "../model/addresses";
 import { defined } from "../basics/defined";
 import { type Member, memberIdToHex } from "../model/cluster";
 
 /** A JSON array of `RemovedController` on the `kube-system` namespace, which identifies the cluster and shares its lifetime. */
 export const REMOVED_ANNOTATION = "pulumi-mke/removed-controllers";
-/** The number of records to keep, which exceeds the controllers that a program lists. */
+/** The number of records to keep, which is more than the number of controllers that a program lists. */
 const MAX_RECORDS = 16;
 
 /** A controller that pulumi-mke has completely removed (safety.md 24). */
@@ -52,12 +56,12 @@ function isRecord(entry: unknown): entry is RemovedController {
  */
 export function withRemoved(annotations: Annotations, removed: RemovedController): string {
     const before = removedIn(annotations);
-    const same = before.filter((one) => isSameMember(one, removed));
-    const addresses = distinct([removed, ...same].flatMap((one) => one.addresses));
-    const machineId = removed.machineId ?? same.find((one) => one.machineId !== undefined)?.machineId;
-    const all = { ...removed, addresses, ...defined({ machineId }) };
-    const others = before.filter((one) => !same.includes(one) && !covers(all, one));
-    return JSON.stringify([...others, all].slice(-MAX_RECORDS));
+    const ofSameMember = before.filter((one) => isSameMember(one, removed));
+    const addresses = distinct([removed, ...ofSameMember].flatMap((one) => one.addresses));
+    const machineId = removed.machineId ?? ofSameMember.find((one) => one.machineId !== undefined)?.machineId;
+    const merged = { ...removed, addresses, ...defined({ machineId }) };
+    const others = before.filter((one) => !ofSameMember.includes(one) && !covers(merged, one));
+    return JSON.stringify([...others, merged].slice(-MAX_RECORDS));
 }
 
 /**
@@ -66,7 +70,9 @@ export function withRemoved(annotations: Annotations, removed: RemovedController
  */
 export function withJoined(annotations: Annotations, joining: JoiningController): string | null | undefined {
     const before = removedIn(annotations);
-    const after = before.filter((one) => !isSameHost(one, joining)).flatMap((one) => without(one, joining.addresses));
+    const after = before
+        .filter((one) => !isSameHost(one, joining))
+        .flatMap((one) => withoutAddresses(one, joining.addresses));
     if (JSON.stringify(after) === JSON.stringify(before)) return undefined;
     return after.length === 0 ? null : JSON.stringify(after);
 }
@@ -101,7 +107,7 @@ function isSameHost(one: RemovedController, { names, machineId }: JoiningControl
     return isSameMachine || shareAddress(one.addresses, names);
 }
 
-function without(one: RemovedController, taken: readonly string[]): RemovedController[] {
+function withoutAddresses(one: RemovedController, taken: readonly string[]): RemovedController[] {
     const addresses = one.addresses.filter((address) => !shareAddress([address], taken));
     return addresses.length === 0 ? [] : [{ ...one, addresses }];
 }

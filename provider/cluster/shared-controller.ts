@@ -1,3 +1,7 @@
+/**
+ * Caches and batches inspections of controllers. An inspection probes the host over SSH, then asks its API server and etcd for their
+ * IDs. It shows whether the controller can be a helper, through which operations on other hosts reach the cluster.
+ */
 import { createHash } from "node:crypto";
 import type { HostView, ProbePaths } from "../adapters/host";
 import { before, Deadline } from "../basics/deadline";
@@ -117,8 +121,9 @@ class SharedController {
 
     private inspected(request: ControllerRequest): Promise<Inspection> {
         const { host } = request.controller;
-        const late = (): Error => new ConnectionError({ stage: FINDING_HELPER, host, what: "no response in time" });
-        return before(request.deadline, this.inProgress(request) ?? this.rounds.ask(request), late);
+        const timeoutError = (): Error =>
+            new ConnectionError({ stage: FINDING_HELPER, host, what: "no response in time" });
+        return before(request.deadline, this.inProgress(request) ?? this.rounds.ask(request), timeoutError);
     }
 
     /** Returns the inspection in progress, if the caller is read-only and it started recently. */
@@ -151,7 +156,7 @@ class SharedController {
             requests.forEach((request) => request.deadline.tell(seen)),
         );
         const found = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
-        // Rounds can finish out of order.
+        // Concurrent inspections can finish out of order.
         if (this.latest === undefined || this.latest.askedAt <= found.askedAt) this.latest = found;
         return found;
     }
@@ -175,13 +180,18 @@ class SharedController {
         const host = this.connectedHost();
         const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
         const isReadOnly = requests.every(({ onlyToRead }) => onlyToRead);
-        const ahead = this.readAhead(host, deadline);
+        const prefetching = this.readAhead(host, deadline);
         const facts = await (isReadOnly ? this.glanceAt(runProbe) : runProbe()).catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
             throw asAwayError(error);
         });
         try {
-            return { facts, probedAt: askedAt, askedAt, ...(await this.describe(host, facts, await ahead, deadline)) };
+            return {
+                facts,
+                probedAt: askedAt,
+                askedAt,
+                ...(await this.describe(host, facts, await prefetching, deadline)),
+            };
         } catch (error) {
             this.shared = undefined;
             return { facts, askedAt, error };
@@ -189,15 +199,15 @@ class SharedController {
     }
 
     /**
-     * A host view stays bound to the first machine that responded. Once that is lost, later callers get a new view, and possibly
-     * another machine.
+     * A host view stays bound to the first machine that responded. Once its SSH connection is lost, later callers get a new view, and
+     * possibly another machine.
      */
     private connectedHost(): HostView {
         if (this.host?.isLost !== false) this.host = this.open();
         return this.host;
     }
 
-    /** Skipped while clients are open, because they can probably be reused. */
+    /** Prefetches the controller's credentials and configuration. Skipped while clients are open, because they can probably be reused. */
     private async readAhead(host: HostView, deadline: Deadline): ReturnType<typeof readAhead> {
         const isNew = this.shared?.isOver !== false;
         return isNew ? readAhead(host, this.paths.dataDir, deadline, this.clients) : undefined;
@@ -207,23 +217,23 @@ class SharedController {
     private async describe(
         host: HostView,
         facts: HostFacts,
-        early: Material | undefined,
+        prefetched: Material | undefined,
         deadline: Deadline,
     ): Promise<Pick<Usable, "shared" | "described">> {
         const known = this.shared;
-        const fits = known !== undefined && known.host === host && !known.isOver && known.opened.fits(facts);
-        if (fits) {
+        const canReuseClients = known !== undefined && known.host === host && !known.isOver && known.opened.fits(facts);
+        if (canReuseClients) {
             try {
                 return {
                     shared: known,
-                    described: await known.using((opened) => describeController(opened, facts, early, deadline)),
+                    described: await known.using((opened) => describeController(opened, facts, prefetched, deadline)),
                 };
             } catch (error) {
                 if (error instanceof Unusable) throw error;
             }
         }
-        const shared = new SharedClients(host, await openController(host, facts, early, deadline, this.clients));
-        const described = await shared.using((opened) => describeController(opened, facts, early, deadline));
+        const shared = new SharedClients(host, await openController(host, facts, prefetched, deadline, this.clients));
+        const described = await shared.using((opened) => describeController(opened, facts, prefetched, deadline));
         this.shared = shared;
         return { shared, described };
     }

@@ -20,30 +20,33 @@ interface Snapshot {
 }
 
 let snapshots = new WeakMap<Kube, Snapshot>();
-/** Each operation has its own ClusterConnection; those through the same controller share their Kube client. */
+/**
+ * Identifies the operations that have read before. Each operation has its own ClusterConnection; connections through the same
+ * controller share their Kube client.
+ */
 const earlierReaders = new WeakSet<ClusterConnection>();
 
-/** Makes the next read see what this process has changed. */
+/** Drops all cached snapshots, so that the next read sees what this process has changed. */
 export function forgetViews(): void {
     snapshots = new WeakMap();
 }
 
 /**
- * A snapshot of the cluster, shared by the reads of a refresh. An operation that reads again is waiting for a change and gets a
- * current snapshot. Never use it for a decision that is acted on.
+ * A snapshot of the cluster, shared by the resources that one `pulumi refresh` reads. An operation that reads again is waiting for a
+ * change and gets a current snapshot. A snapshot may be seconds old, so never base a change to the cluster on it.
  */
 export function readShared(connection: ClusterConnection, deadline: Deadline): Promise<ClusterFacts> {
     const { kube } = connection;
-    const current = snapshots;
-    const known = current.get(kube);
+    const cache = snapshots;
+    const cached = cache.get(kube);
     const isRetry = earlierReaders.has(connection);
     earlierReaders.add(connection);
-    if (known !== undefined && isUsable(known, isRetry)) return inTurn(known.view);
+    if (cached !== undefined && isUsable(cached, isRetry)) return inTurn(cached.view);
     const snapshot: Snapshot = { view: readCluster(connection, {}, deadline) };
-    current.set(kube, snapshot);
+    cache.set(kube, snapshot);
     snapshot.view.then(
         ({ nodes }) => (snapshot.completed = { at: performance.now(), nodes: nodes.length }),
-        () => current.delete(kube),
+        () => cache.delete(kube),
     );
     return snapshot.view;
 }

@@ -3,30 +3,33 @@ import { before, Deadline } from "../basics/deadline";
 import type { Member } from "../model/cluster";
 import { DEAD_AFTER, heartbeatAge, type Heartbeats } from "../model/heartbeats";
 
-/** Milliseconds for a member without heartbeats; the API server of a hung etcd responds after 2 s (observed.md 6). */
+/**
+ * Milliseconds to wait for an etcd member whose controller has stopped renewing its Leases (its heartbeats); the API server of a hung
+ * etcd responds after 2 s (observed.md 6).
+ */
 const FIRST_WAIT = 3000;
 
 /** Per cluster connection: members that did not respond, and whether a request to them is still open. */
 const unanswered = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
 
 /**
- * Asks a member's API server. A member that has had no heartbeat for a minute is waited for only once: from then on it is asked in the
- * background, until it responds or renews a Lease.
+ * Queries the API server on an etcd member's host; "silent" means no response. A member that has had no heartbeat for a minute is
+ * waited for only once: from then on it is asked in the background, until it responds or renews a Lease.
  */
 export async function askUnlessDead<T>(
     kube: Kube,
     member: Pick<Member, "id" | "name" | "peerHosts">,
     ask: () => Promise<T | "silent">,
-    beats: () => Promise<Heartbeats>,
+    readHeartbeats: () => Promise<Heartbeats>,
 ): Promise<T | "silent"> {
     const { id } = member;
     const silent = unanswered.get(kube) ?? new Map<bigint, "asking" | "idle">();
     unanswered.set(kube, silent);
-    const hasStopped = async (): Promise<boolean> => heartbeatAge(member, await beats()) >= DEAD_AFTER;
+    const hasStopped = async (): Promise<boolean> => heartbeatAge(member, await readHeartbeats()) >= DEAD_AFTER;
     const inBackground = (answer: Promise<T | "silent">): void => {
         silent.set(id, "asking");
         answer.then(
-            (witness) => (witness === "silent" && silent.has(id) ? silent.set(id, "idle") : silent.delete(id)),
+            (result) => (result === "silent" && silent.has(id) ? silent.set(id, "idle") : silent.delete(id)),
             () => silent.delete(id),
         );
     };

@@ -25,8 +25,8 @@ import { type LockTiming, momentOf } from "./timing";
 import { awayWithoutTurn, isTurn } from "./turns";
 
 /**
- * Milliseconds without a response after which the caller should find another helper: this one may have been removed during the wait.
- * It exceeds the 7 s that etcd needs to replace a leader (observed.md 4).
+ * Milliseconds without a response after which the caller should connect through another controller: the current one may have been
+ * removed during the wait. It exceeds the 7 s that etcd needs to replace a leader (observed.md 4).
  */
 const API_TIMEOUT = 15_000;
 /** Write conflicts that are retried immediately, before the normal polling pause applies. */
@@ -36,7 +36,7 @@ export interface Acquisition {
     readonly kube: () => Kube;
     readonly kind: LockKind;
     readonly holder: string;
-    /** Selects the record of an unfinished operation to look up in the Lease. */
+    /** The resource and host to look up in the Lease's annotations, which record unfinished operations. */
     readonly about: RecordSubject;
     readonly timeoutSeconds: number;
     /** Stale Leases of other stacks are taken over too. */
@@ -59,7 +59,8 @@ function allLocks(kube: Kube): Promise<readonly LeaseObject[]> {
 
 /**
  * Takes the Lease, then lists the other Leases and releases it again if one conflicts. The later of two contenders always sees the
- * earlier, so they never both proceed.
+ * earlier, so they never both proceed. A "turn" is a lock that allows several holders: one slot of a limit on concurrent drains or
+ * unavailable nodes.
  */
 export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     const { timing, timeoutSeconds, holder, adoptStale } = acquisition;
@@ -79,10 +80,10 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
         if ("blocker" in attempt && isHeldHere(attempt.blocker)) end = now + timeoutSeconds * 1000;
         // Waiting is pointless: the Lease is not being renewed, and this stack may not take it over.
         if ("blocker" in attempt && attempt.stale) throw lockHeld(attempt, timeoutSeconds, clock);
-        const left = Math.min(waitLimit(attempt, observer, end), respondedAt + API_TIMEOUT) - now;
-        if (left <= 0) throw notTaken(attempt, timeoutSeconds, clock);
+        const remainingMs = Math.min(waitLimit(attempt, observer, end), respondedAt + API_TIMEOUT) - now;
+        if (remainingMs <= 0) throw notTaken(attempt, timeoutSeconds, clock);
         announce(attempt);
-        await clock.sleep(Math.min(left, timing.pollEvery * (1 + Math.random())));
+        await clock.sleep(Math.min(remainingMs, timing.pollEvery * (1 + Math.random())));
     }
 }
 
@@ -123,7 +124,7 @@ async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promi
     }
 }
 
-/** Returns what blocks the lock, or else the name of the Lease to take. */
+/** Returns what blocks the lock, or else the name of the Lease to take. `isFinal`: this is the second check, after the Lease was taken. */
 async function checkConflicts(
     { kube, kind, holder, log }: Acquisition,
     observer: LeaseObserver,
@@ -141,14 +142,14 @@ async function checkConflicts(
         if (mayTakeOver) stale.delete(lease);
         inUse.push(lease);
     }
-    const room = roomFor(kind);
+    const allowedOthers = roomFor(kind);
     const missing = isTurn(kind) ? await awayWithoutTurn(kind, inUse, isFinal) : [];
-    if (inUse.length + missing.length <= room) return { name: leaseToTake(kind, inUse) };
-    const dead = inUse.filter((lease) => stale.has(lease));
-    const living = inUse.find((lease) => !stale.has(lease));
+    if (inUse.length + missing.length <= allowedOthers) return { name: leaseToTake(kind, inUse) };
+    const staleLeases = inUse.filter((lease) => stale.has(lease));
+    const liveLease = inUse.find((lease) => !stale.has(lease));
     // A live holder will eventually free a slot, unless stale Leases alone fill all slots.
-    const isStale = dead.length > room;
-    const blocker = isStale ? dead[0] : living;
+    const isStale = staleLeases.length > allowedOthers;
+    const blocker = isStale ? staleLeases[0] : liveLease;
     return blocker === undefined ? { missing } : blockedBy(blocker, isStale, observer);
 }
 
@@ -157,9 +158,9 @@ async function checkConflicts(
  * has changed meanwhile.
  */
 async function fence(kube: Kube, lease: LeaseObject, log: Log): Promise<boolean> {
-    const done = (await kube.replaceLease({ ...lease, holder: "" })) !== undefined;
-    if (done) log.line(`took the lock ${lease.name} from ${lease.holder}, which no longer renews it`, "quiet");
-    return done;
+    const isCleared = (await kube.replaceLease({ ...lease, holder: "" })) !== undefined;
+    if (isCleared) log.line(`took the lock ${lease.name} from ${lease.holder}, which no longer renews it`, "quiet");
+    return isCleared;
 }
 
 async function take(acquisition: Acquisition, observer: LeaseObserver, name: string): Promise<Attempt> {

@@ -21,11 +21,11 @@ export interface HeldLock {
     stretch(seconds: number): Promise<void>;
     /** Records the operation in the Lease. Call it before the first change (safety.md 11). */
     record(record: OperationRecord): Promise<void>;
-    /** Deletes that record, for an operation that has failed and was undone. */
+    /** Deletes what `record` wrote, for an operation that has failed and was undone. */
     withdraw(): Promise<void>;
     /** Stops renewing and skips the release, because this operation has destroyed the cluster and the Lease with it. */
     forget(): void;
-    /** As last written. */
+    /** The Lease as this operation last wrote or read it. */
     readonly lease: LeaseObject;
     /** The Lease's record of an earlier unfinished operation on this machine, or else its latest record. */
     readonly found: OperationRecord | undefined;
@@ -36,15 +36,15 @@ export class HeldLease implements HeldLock {
     private readonly stop = new AbortController();
     private readonly serial = new Queue(1);
     private recorded: RecordSubject | undefined;
-    private lost: string | undefined;
-    private forgotten = false;
+    private lostReason: string | undefined;
+    private skipsRelease = false;
     private renewing: Promise<void> = Promise.resolve();
 
     constructor(
         private kube: () => Kube,
         private current: LeaseObject,
-        /** Taken before the request that wrote `current` was sent. */
-        private renewed: Moment,
+        /** The time just before the request that wrote `current` was sent. */
+        private renewedAt: Moment,
         about: RecordSubject,
         private readonly timing: LockTiming,
         private readonly log: Log,
@@ -82,25 +82,29 @@ export class HeldLease implements HeldLock {
 
     forget(): void {
         this.stop.abort();
-        this.forgotten = true;
+        this.skipsRelease = true;
     }
 
     /**
-     * Releases the lock, alternating between the operation's connection and `elsewhere`. If unfinished records remain, the Lease is
-     * kept without a holder. Never throws, because a failed release must not fail a completed operation.
+     * Releases the lock, alternating between the operation's connection and `elsewhere`. If the Lease still records an unfinished
+     * operation, it is kept without a holder. Never throws, because a failed release must not fail a completed operation.
      */
     async release(succeeded: boolean, elsewhere?: Elsewhere): Promise<void> {
         this.stop.abort();
         await this.renewing;
-        if (this.lost !== undefined || this.forgotten) return;
-        const left = this.leftBehind(succeeded);
+        if (this.lostReason !== undefined || this.skipsRelease) return;
+        const updateRecords = this.recordsUpdateFor(succeeded);
         const releaseLease = (): Promise<void> =>
-            this.serial.run(() => (recordIn(left(this.current)) === undefined ? this.remove() : this.abandon(left)));
+            this.serial.run(() =>
+                recordIn(updateRecords(this.current)) === undefined ? this.remove() : this.clearHolder(updateRecords),
+            );
         const { clock, retryEvery, releaseFor } = this.timing;
         const end = clock.monotonic() + releaseFor;
-        for (let isOther = false; ; isOther = !isOther && elsewhere !== undefined) {
+        for (let usesOtherConnection = false; ; usesOtherConnection = !usesOtherConnection && elsewhere !== undefined) {
             try {
-                await (isOther && elsewhere !== undefined ? this.through(elsewhere, releaseLease) : releaseLease());
+                await (usesOtherConnection && elsewhere !== undefined
+                    ? this.through(elsewhere, releaseLease)
+                    : releaseLease());
                 return;
             } catch (error) {
                 if (clock.monotonic() + retryEvery > end) {
@@ -127,7 +131,7 @@ export class HeldLease implements HeldLock {
     private async renew(): Promise<void> {
         const { clock, renewEvery, retryEvery } = this.timing;
         let pause = renewEvery;
-        while (this.lost === undefined) {
+        while (this.lostReason === undefined) {
             await clock.sleep(pause, this.stop.signal);
             if (this.stop.signal.aborted) return;
             pause = (await this.renewOnce()) ? renewEvery : retryEvery;
@@ -153,7 +157,7 @@ export class HeldLease implements HeldLock {
                 const written = await this.kube().replaceLease(change(this.current));
                 if (written !== undefined) {
                     this.current = written;
-                    this.renewed = moment;
+                    this.renewedAt = moment;
                     return;
                 }
                 await this.reload();
@@ -170,16 +174,16 @@ export class HeldLease implements HeldLock {
             this.current = lease;
             return;
         }
-        this.lost =
+        this.lostReason =
             lease === undefined || isFree(lease)
                 ? `its Lease ${name} was released by another client`
                 : `its Lease ${name} is held by ${lease.holder} now`;
-        throw this.lockError(this.lost);
+        throw this.lockError(this.lostReason);
     }
 
     private requireFresh(): void {
         this.requireNotLost();
-        const age = elapsedSince(this.timing.clock, this.renewed);
+        const age = elapsedSince(this.timing.clock, this.renewedAt);
         if (age <= this.current.durationSeconds * 1000 - this.timing.margin) return;
         throw this.lockError(
             `its Lease ${this.current.name} was last renewed ${Math.round(age / 1000)} s ago and expires after ${this.current.durationSeconds} s`,
@@ -187,7 +191,7 @@ export class HeldLease implements HeldLock {
     }
 
     private requireNotLost(): void {
-        if (this.lost !== undefined) throw this.lockError(this.lost);
+        if (this.lostReason !== undefined) throw this.lockError(this.lostReason);
     }
 
     private async remove(): Promise<void> {
@@ -196,14 +200,17 @@ export class HeldLease implements HeldLock {
         if (await this.isStillHeld()) await this.kube().deleteLease(namespace, name, this.current.resourceVersion);
     }
 
-    /** A successful operation removes its own record, but never those of other operations (safety.md 11). */
-    private leftBehind(succeeded: boolean): (lease: LeaseObject) => LeaseObject {
+    /**
+     * Returns the change to make to the Lease on release. A successful operation removes its own record, but never those of other
+     * operations (safety.md 11).
+     */
+    private recordsUpdateFor(succeeded: boolean): (lease: LeaseObject) => LeaseObject {
         const { recorded } = this;
         return succeeded && recorded !== undefined ? (lease) => withoutRecord(lease, recorded) : (lease) => lease;
     }
 
-    private async abandon(left: (lease: LeaseObject) => LeaseObject): Promise<void> {
-        const free = (): LeaseObject => ({ ...left(this.current), holder: "" });
+    private async clearHolder(updateRecords: (lease: LeaseObject) => LeaseObject): Promise<void> {
+        const free = (): LeaseObject => ({ ...updateRecords(this.current), holder: "" });
         if ((await this.kube().replaceLease(free())) !== undefined) return;
         if (await this.isStillHeld()) await this.kube().replaceLease(free());
     }

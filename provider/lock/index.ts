@@ -28,9 +28,9 @@ export interface LockRequest {
     readonly elsewhere?: Elsewhere;
     readonly clusterId: string;
     readonly kind: LockKind;
-    /** organisation/project/stack/name. */
+    /** The resource that requests the lock, as organisation/project/stack/name. */
     readonly owner: string;
-    /** The operation's host, as in its record. Absent for a turn. */
+    /** The host that the operation changes. Absent if `kind` is a "turn": one slot of a limit on concurrent drains or unavailable nodes. */
     readonly target?: string;
     /** How long another process is waited for; 0 aborts at once. Operations of this process queue without a limit. */
     readonly timeoutSeconds: number;
@@ -53,23 +53,23 @@ const queues = new Queues();
 export async function withLock<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
     const { clusterId, kind, log } = request;
     const what = isTurn(kind) ? nameOf(kind) : "to end";
-    const queueing = (ahead: number): void =>
+    const logWaiting = (ahead: number): void =>
         log.line(`waiting for ${counted(ahead, "other operation")} of this run ${what}`);
     if (isTurn(kind)) {
         const limit = limitOf(kind);
-        // An unlimited turn bypasses the queue, so that it does not wait behind limited ones.
-        if (limit === Infinity) return locked(request, action);
-        return queues.run(`${clusterId} ${nameOf(kind)}`, limit, queueing, () => locked(request, action));
+        // A request without a concurrency limit bypasses the queue, so that it does not wait behind requests that have a limit.
+        if (limit === Infinity) return runWithLease(request, action);
+        return queues.run(`${clusterId} ${nameOf(kind)}`, limit, logWaiting, () => runWithLease(request, action));
     }
-    const run = (): Promise<T> => locked(request, action);
+    const run = (): Promise<T> => runWithLease(request, action);
     const { machine } = kind;
     // Always queue for the Lease's name before the machine, to avoid deadlocks.
-    return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, queueing, () =>
-        machine === undefined ? run() : queues.run(`machine ${machine}`, 1, queueing, run),
+    return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, logWaiting, () =>
+        machine === undefined ? run() : queues.run(`machine ${machine}`, 1, logWaiting, run),
     );
 }
 
-async function locked<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
+async function runWithLease<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
     const holder = newHolder(request.owner);
     const timing = { ...DEFAULT_TIMING, ...request.timing };
     markLiving(holder);

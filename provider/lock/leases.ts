@@ -23,7 +23,10 @@ const MACHINE_ANNOTATION = "pulumi-mke/machine";
 /** The holder's host name and PID, for messages. */
 export const PLACE_ANNOTATION = "pulumi-mke/held-from";
 
-/** What is locked: the control plane, one node by its name, or a turn. */
+/**
+ * What is locked: the control plane, one node by its name, or a "turn", which is one slot of a limit on concurrent drains or on a
+ * pool's unavailable nodes.
+ */
 export type LockKind = OperationLock | Turn;
 
 /** The lock that an operation runs under. `machine`: the machine ID of its host, which is locked too. */
@@ -78,7 +81,10 @@ export function newLease(name: string, holder: string, durationSeconds: number, 
     };
 }
 
-/** Returns the Lease with a new holder. Its operation record is kept, because it identifies the interrupted operation. */
+/**
+ * Returns the Lease with a new holder. The annotation that records the previous holder's operation is kept, because it shows what was
+ * interrupted.
+ */
 export function takenOver(
     lease: LeaseObject,
     {
@@ -114,7 +120,8 @@ export function isFree(lease: LeaseObject): boolean {
 
 /**
  * True if the Lease conflicts with the requested lock. Two node locks conflict only on the same machine. A node lock conflicts with
- * the control plane lock only across processes, because one process orders its own operations. Turns conflict only with turns.
+ * the control plane lock only across processes, because one process orders its own operations. A slot (`Turn`) competes only with
+ * other slots of the same limit: a drain slot with other drain slots, never with a node or control plane lock.
  */
 export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
     if (isFree(lease)) return false;

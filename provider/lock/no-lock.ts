@@ -4,7 +4,7 @@ function noLock(): never {
     throw new Error("this step needs a lock, and none is held");
 }
 
-/** For dry runs and for steps that run before the lock is taken. */
+/** A placeholder whose methods throw, for dry runs and for steps that run before the lock is taken. */
 export const NO_LOCK: HeldLock = {
     ...{ prove: noLock, stretch: noLock, record: noLock, withdraw: noLock, forget: noLock, found: undefined },
     get lease() {
@@ -12,7 +12,10 @@ export const NO_LOCK: HeldLock = {
     },
 };
 
-/** For work on a host without its cluster: the check of the host's marker before each change takes the place of a lock. */
+/**
+ * A lock that does nothing, for changing a host without a connection to its cluster, and so without a Lease. Instead, every script
+ * that changes the host first verifies the host's ownership file (the marker).
+ */
 export const MARKER_AS_LOCK: Pick<HeldLock, "prove" | "record" | "found"> = {
     prove: () => Promise.resolve(),
     record: () => Promise.resolve(),

@@ -22,10 +22,10 @@ export interface Observing {
  * Detects expiry with the local clock: a Lease is stale once it has been observed unchanged for its whole duration.
  *
  * A Lease of the same stack expires after the default duration, even if it was extended. Pulumi runs one update per stack at a time,
- * so its holder was killed. This is safe for a live holder too, which keeps renewing and verifies its lock before it acts.
+ * so the Lease's holder was killed. This is safe for a live holder too, which keeps renewing and verifies its lock before it acts.
  */
 export class LeaseObserver {
-    private readonly seen = new Map<string, Observation>();
+    private readonly observations = new Map<string, Observation>();
 
     constructor(
         private readonly clock: LockClock,
@@ -34,10 +34,14 @@ export class LeaseObserver {
 
     isStale(lease: LeaseObject): boolean {
         const version = `${lease.uid} ${lease.holder} ${lease.renewTime}`;
-        const before = this.seen.get(lease.name);
+        const before = this.observations.get(lease.name);
         const isSame = before?.version === version;
         const since = isSame ? before.since : this.clock.monotonic();
-        this.seen.set(lease.name, { version, since, renewed: before !== undefined && (before.renewed || !isSame) });
+        this.observations.set(lease.name, {
+            version,
+            since,
+            renewed: before !== undefined && (before.renewed || !isSame),
+        });
         return isSame && this.clock.monotonic() - since >= this.durationOf(lease);
     }
 
@@ -48,39 +52,39 @@ export class LeaseObserver {
 
     /** True once a renewal has been observed. */
     isRenewed({ name }: LeaseObject): boolean {
-        return this.seen.get(name)?.renewed === true;
+        return this.observations.get(name)?.renewed === true;
     }
 
     /** Milliseconds since the Lease's current version was first observed. */
     unchangedFor({ name }: LeaseObject): number {
-        const since = this.seen.get(name)?.since;
+        const since = this.observations.get(name)?.since;
         return since === undefined ? 0 : this.clock.monotonic() - since;
     }
 
     /** The monotonic time at which an abandoned Lease becomes stale. Undefined if its holder may just be between renewals. */
     endOf(lease: LeaseObject): number | undefined {
-        const since = this.seen.get(lease.name)?.since;
+        const since = this.observations.get(lease.name)?.since;
         const isAbandoned = since !== undefined && this.clock.monotonic() - since > this.own.durationSeconds * 1000;
         return isAbandoned ? since + this.durationOf(lease) : undefined;
     }
 
     /** Restarts all expiry timers after an API outage, during which no holder could renew. */
     interrupted(): void {
-        this.seen.clear();
+        this.observations.clear();
     }
 
     /** Milliseconds. */
     private durationOf({ holder, durationSeconds }: LeaseObject): number {
         const isSameStack = isOfSameStack(holder, this.own.holder);
         // A Lease without a duration gets the default, rather than counting as expired.
-        const life = durationSeconds > 0 ? durationSeconds : this.own.durationSeconds;
-        return (isSameStack ? Math.min(life, this.own.durationSeconds) : life) * 1000;
+        const lifetimeSeconds = durationSeconds > 0 ? durationSeconds : this.own.durationSeconds;
+        return (isSameStack ? Math.min(lifetimeSeconds, this.own.durationSeconds) : lifetimeSeconds) * 1000;
     }
 }
 
 /**
- * Compares the organisation, project and stack of two holders. The operation record is not used, because it may still be that of a
- * previous holder.
+ * Compares the organisation, project and stack of two holders. The owner in the Lease's operation annotation is not used, because a
+ * previous holder may have written it.
  */
 function isOfSameStack(one: string, other: string): boolean {
     return stackOf(one) === stackOf(other);

@@ -7,8 +7,8 @@ import { recordAbout, recordsIn, type RecordSubject } from "./records";
 import { age } from "./refusal";
 
 /**
- * Reads the record of an unfinished operation on this machine, or else the latest record, without taking the lock. Use it only for the
- * preliminary plan; the plan that is applied uses `HeldLock.found`.
+ * A lock's Lease records unfinished operations in its annotations. Reads the record for this resource and host, or else the latest
+ * record, without taking the lock. Use it only for the preliminary plan; the plan that is applied uses `HeldLock.found`.
  */
 export async function recordLeft(
     kube: Kube,
@@ -31,7 +31,7 @@ export async function isHeld(kube: Kube, kind: OperationLock): Promise<boolean> 
     return lease !== undefined && !isFree(lease);
 }
 
-/** `now`: milliseconds since 1970. */
+/** Describes the Leases that have a holder. `now`: milliseconds since 1970. */
 export function locksIn(leases: readonly LeaseObject[], now: number): LockSeen[] {
     return leases
         .filter((lease) => !isFree(lease))

@@ -1,3 +1,4 @@
+/** An operation records itself in an annotation of its lock's Lease, so that a later run can tell what was interrupted. */
 import type { LeaseObject } from "../adapters/kube";
 import { isOperationRecord, type OperationRecord } from "../model/host";
 
@@ -6,7 +7,10 @@ export const OPERATION_ANNOTATION = "pulumi-mke/operation";
 /** The unfinished OperationRecords of earlier holders, as a JSON array, oldest first. */
 const UNFINISHED_ANNOTATION = "pulumi-mke/unfinished-operations";
 
-/** The key of a record. A Lease keeps at most one record per owner and target, however many other operations intervene. */
+/**
+ * The key of a record. A Lease keeps at most one record per owner (the Pulumi resource) and target (its host), however many other
+ * operations intervene.
+ */
 export type RecordSubject = Pick<OperationRecord, "owner" | "target">;
 
 /** The record of the Lease's current or last holder. Undefined if it is missing or malformed. */

@@ -33,9 +33,9 @@ export type Hindrance = Blocked | Missing | Contested | { readonly failure: MkeE
 
 /** Returns a function that logs the reason for the wait: immediately, then at growing intervals. */
 export function announcer(log: Log, name: string, clock: LockClock): (attempt: Hindrance) => void {
-    const isTime = seldom(() => clock.monotonic());
+    const isLogDue = seldom(() => clock.monotonic());
     return (attempt) => {
-        if (isTime()) log.line(`waiting for the lock ${name}: ${describeHindrance(attempt, clock)}`);
+        if (isLogDue()) log.line(`waiting for the lock ${name}: ${describeHindrance(attempt, clock)}`);
     };
 }
 
@@ -45,15 +45,16 @@ function describeHindrance(attempt: Hindrance, clock: LockClock): string {
     return "missing" in attempt ? describeMissing(attempt) : describeHolder(attempt.blocker, clock.wall());
 }
 
-const LIMIT = "timeouts.lock";
+const TIMEOUT_INPUT = "timeouts.lock";
 
 /** The error for a wait that has timed out. */
 export function notTaken(attempt: Hindrance, timeoutSeconds: number, clock: LockClock): MkeError {
-    // A failure with a runbook topic needs that repair, not more time.
-    if ("failure" in attempt) return attempt.failure.topic ? attempt.failure : namingInput(attempt.failure, LIMIT);
-    if ("contested" in attempt) return namingInput(contestLost(attempt, timeoutSeconds), LIMIT);
+    // An error that links to a runbook section (`topic`) needs the repair described there, so do not advise a longer timeout.
+    if ("failure" in attempt)
+        return attempt.failure.topic ? attempt.failure : namingInput(attempt.failure, TIMEOUT_INPUT);
+    if ("contested" in attempt) return namingInput(contestLost(attempt, timeoutSeconds), TIMEOUT_INPUT);
     return "missing" in attempt
-        ? namingInput(poolFull(attempt, timeoutSeconds), LIMIT)
+        ? namingInput(poolFull(attempt, timeoutSeconds), TIMEOUT_INPUT)
         : lockHeld(attempt, timeoutSeconds, clock);
 }
 

@@ -21,7 +21,10 @@ export interface LockTiming {
     readonly releaseFor: number;
     /** Milliseconds between polls of a held lock; default 2000, plus up to 100% jitter. */
     readonly pollEvery: number;
-    /** Milliseconds of the Lease's duration that `prove` requires to remain for the next call; default 10 000. */
+    /**
+     * `HeldLock.prove` fails if the Lease expires within this many milliseconds, which are reserved for the step that follows; default
+     * 10 000.
+     */
     readonly margin: number;
     readonly clock: LockClock;
 }

@@ -37,11 +37,11 @@ export class TransitionWatch {
         const others = leases
             .filter((lease) => lease.holder !== this.ownHolder)
             .map((lease) => ({ lease, life: this.livenessOf(lease), names: nodesOf(lease, nodes) }));
-        const named = (life: Liveness): string[] =>
+        const nodeNamesWith = (life: Liveness): string[] =>
             others.filter((other) => other.life === life).flatMap(({ names }) => names);
         return {
-            nodeNames: named("living"),
-            undecided: named("undecided"),
+            nodeNames: nodeNamesWith("living"),
+            undecided: nodeNamesWith("undecided"),
             controlPlane: others.some(({ lease, life }) => lease.name === CONTROL_PLANE_LEASE && life !== "ended"),
         };
     }

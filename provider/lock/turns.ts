@@ -1,8 +1,8 @@
 import type { LeaseObject } from "../adapters/kube";
 
 /**
- * A slot that limits concurrent drains, or the unavailable nodes of a pool. It does not authorise any change: the operation must
- * already hold its own lock.
+ * A turn is one slot of a semaphore that is built from Leases. `drain` is the maximum number of concurrent drains; `away` limits the
+ * unavailable nodes of a worker pool. A slot does not authorise any change: the operation must already hold its own lock.
  */
 export type Turn = { readonly drain: number } | { readonly away: Away };
 
@@ -13,8 +13,9 @@ export interface Away {
     /** How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but still counts against others. */
     readonly limit: number;
     /**
-     * Returns the names of the pool's unavailable nodes, whether or not they hold a turn. If `isFinal`, the result grants the turn and
-     * must be fresh. Otherwise it only avoids taking the Lease in vain, and may miss a node.
+     * Returns the names of the pool's unavailable nodes, whether or not they hold a slot. The call before the Lease is taken only
+     * avoids taking it in vain, and may miss a node. The call afterwards (`isFinal`) decides whether the slot is granted, and must
+     * read current data.
      */
     readonly others: (isFinal: boolean) => Promise<readonly string[]>;
 }
@@ -31,7 +32,7 @@ export function isTurnLease({ name }: Pick<LeaseObject, "name">): boolean {
     return name.startsWith(DRAIN_PREFIX) || name.startsWith(AWAY_PREFIX);
 }
 
-/** A drain turn competes with all other drain turns, and a pool's turn with the others of that pool. */
+/** True if the Lease uses up a slot of the same limit: any drain Lease for a drain, or that of another node of the same pool. */
 export function countsAgainst(turn: Turn, { name, annotations }: LeaseObject): boolean {
     if ("drain" in turn) return name.startsWith(DRAIN_PREFIX);
     const { pool, node } = turn.away;
@@ -42,7 +43,7 @@ export function limitOf(turn: Turn): number {
     return "drain" in turn ? turn.drain : turn.away.limit;
 }
 
-/** The name of the Lease to take: the node's own for a pool's turn, or the first free slot for a drain. */
+/** The name of the Lease to take: `pulumi-mke-away-<node>` for a pool, or the first unused `pulumi-mke-drain-<number>` for a drain. */
 export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
     if ("away" in turn) return leaseOfAway(turn.away.node);
     let index = 0;
@@ -50,7 +51,7 @@ export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
     return `${DRAIN_PREFIX}${index}`;
 }
 
-/** The names of the pool's unavailable nodes that hold no turn. */
+/** The names of the pool's unavailable nodes that hold no slot, such as a node that has crashed. */
 export async function awayWithoutTurn(
     turn: Turn,
     inUse: readonly LeaseObject[],

@@ -19,7 +19,10 @@ import { type Entry, pack, unpack } from "./tar";
 
 const CONFIG = "k0s.yaml";
 const FILES = "pulumi-mke/files/";
-/** How much larger than the backup file the upload may be, because it is compressed at a lower level. */
+/**
+ * The factor by which the repacked archive that is uploaded for a restore may exceed the backup file, because it is compressed at a
+ * lower level.
+ */
 const UPLOAD_GROWTH = 1.5;
 const REQUIRED = [SNAPSHOT, CONFIG, "pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/etcd/ca.crt", "pki/etcd/ca.key"];
 

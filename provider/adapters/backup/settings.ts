@@ -7,7 +7,10 @@ import { restoredFlags } from "../k0s/restored-flags";
 import { parseK0sYaml } from "../k0s/yaml";
 import type { Archive } from "./archive";
 
-/** `spec.api` always comes from k0s.yaml; node-local load balancing is cluster-wide, so dynamic configuration decides it. */
+/**
+ * The k0s configuration that a restored controller will have, and how workers will reach its API. `spec.api` always comes from
+ * k0s.yaml; node-local load balancing is cluster-wide, so dynamic configuration decides it.
+ */
 export function restoredSettings(
     archive: Pick<Archive, "config" | "dynamicConfig" | "flags">,
     inputs: NodeInputs,

@@ -7,9 +7,9 @@ import { keyOfStored } from "../k0s/encryption";
 import { Bolt, type Pair } from "./bolt";
 import { type Bytes, type Chunked, chunksBefore } from "./bytes";
 
-const CHECKSUM = 32;
-/** Main revision, `_`, sub-revision. The key of a deletion has one more byte. */
-const REVISION = 17;
+const CHECKSUM_BYTES = 32;
+/** The length of a bbolt key: main revision, `_`, sub-revision. The key of a deletion has one more byte. */
+const REVISION_BYTES = 17;
 /** etcd's recommendation; it covers eleven days of 1,000 writes a second. */
 const REVISION_BUMP = 1_000_000_000n;
 const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
@@ -42,7 +42,7 @@ export interface SnapshotFacts {
 
 /** Throws if the snapshot is damaged. */
 export function readSnapshot(snapshot: Bytes): SnapshotFacts {
-    const size = Math.max(0, snapshot.length - CHECKSUM);
+    const size = Math.max(0, snapshot.length - CHECKSUM_BYTES);
     const checksum = snapshot.subarray(size, snapshot.length);
     const hash = createHash("sha256");
     for (const chunk of chunksBefore(snapshot, size)) hash.update(chunk);
@@ -71,7 +71,7 @@ export function readSnapshot(snapshot: Bytes): SnapshotFacts {
  */
 export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFacts, "revision">): Chunked {
     const bolt = new Bolt(snapshot);
-    const bumped = Buffer.alloc(REVISION);
+    const bumped = Buffer.alloc(REVISION_BYTES);
     bumped.writeBigUInt64BE(revision + REVISION_BUMP);
     bumped.write("_", 8);
     const database = bolt.withBucket("meta", [
@@ -79,7 +79,7 @@ export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFac
         ...COMPACTION_KEYS.map((key): Pair => [Buffer.from(key), bumped]),
     ]);
     return {
-        length: database.length + CHECKSUM,
+        length: database.length + CHECKSUM_BYTES,
         *chunks() {
             const hash = createHash("sha256");
             for (const chunk of database.chunks()) {
@@ -95,22 +95,25 @@ function isCompaction([key]: Pair): boolean {
     return COMPACTION_KEYS.includes(key.toString());
 }
 
-/** The current values of the keys that matter, and the newest revision. Each entry of the bucket is one revision, as an `mvccpb.KeyValue`. */
+/**
+ * The current values of the keys that `bytesToKeep` selects, and the newest revision. Each entry of the bucket is one revision, as an
+ * `mvccpb.KeyValue`.
+ */
 function scan(bolt: Bolt): { objects: Map<string, Buffer>; revision: bigint } {
     const objects = new Map<string, Buffer>();
     let revision = 0n;
-    const note = (found: Buffer): void => {
+    const trackRevision = (found: Buffer): void => {
         if (found.readBigUInt64BE(0) > revision) revision = found.readBigUInt64BE(0);
     };
-    for (const [written, entry] of bolt.pairs("key")) {
-        note(written);
+    for (const [revisionKey, entry] of bolt.pairs("key")) {
+        trackRevision(revisionKey);
         const key = field(entry, 1).toString();
         const kept = bytesToKeep(key);
-        if (written.length > REVISION) objects.delete(key);
+        if (revisionKey.length > REVISION_BYTES) objects.delete(key);
         // Copied, because a view would keep its whole page in memory.
         else if (kept !== undefined) objects.set(key, Buffer.from(field(entry, 5).subarray(0, kept)));
     }
-    for (const [, compacted] of [...bolt.pairs("meta")].filter(isCompaction)) note(compacted);
+    for (const [, compacted] of [...bolt.pairs("meta")].filter(isCompaction)) trackRevision(compacted);
     return { objects, revision };
 }
 
@@ -134,7 +137,10 @@ function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSampl
     return [...samples.values()];
 }
 
-/** Built-in objects are stored as `k8s\0` and a `runtime.Unknown`; the path is its `raw`, `metadata` and `uid`. */
+/**
+ * Built-in objects are stored as `k8s\0` and a `runtime.Unknown`; the protobuf fields 2, 1 and 5 lead through `raw` and `metadata` to
+ * `uid`.
+ */
 function uidOf(object: Buffer | undefined): string | undefined {
     if (object?.subarray(0, 4).toString() !== "k8s\0") return undefined;
     return field(field(field(object.subarray(4), 2), 1), 5).toString() || undefined;

@@ -29,7 +29,7 @@ export interface HostView {
     /** Drops the previously pinned host key, which belonged to the machine of a dead node. */
     forgetKey(): void;
 
-    /** All facts in one round trip. */
+    /** Inspects the operating system and the k0s installation in one round trip. */
     probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts>;
 
     /** Reads a file of up to 4 MiB. Returns undefined if it does not exist, and throws on any other failure. */
@@ -69,7 +69,10 @@ export interface Host extends HostView {
     /** Removes files (not directories); missing ones are fine. */
     removeFiles(paths: readonly string[], deadline: Deadline): Promise<void>;
 
-    /** Replaces the marker, but only if it is still the one that the plan was based on (safety.md 6). */
+    /**
+     * Replaces the marker, the file on the host that records which resource owns the node. Fails if the existing marker is no longer
+     * the one that the operation was planned with (safety.md 6).
+     */
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void>;
     removeMarker(deadline: Deadline): Promise<void>;
 
@@ -122,7 +125,7 @@ export interface Host extends HostView {
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
-    /** Rejects new connections from other hosts for that many seconds; 0 ends that. Returns false if the host has no iptables. */
+    /** Rejects new connections from other hosts for that many seconds; 0 accepts them again. Returns false if the host has no iptables. */
     rejectConnections(rule: PortRule, seconds: number, deadline: Deadline): Promise<boolean>;
     /** Deletes kube-router's routes to these CIDRs. */
     deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;
@@ -134,7 +137,10 @@ export interface Host extends HostView {
     backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive>;
     /** Runs `k0s restore` into a data directory without etcd data. The etcd data is put in place last. Removes the archive's directory. */
     restore(request: RestoreRequest, deadline: Deadline): Promise<void>;
-    /** Removes a stopped controller's service, and moves its etcd data to a new directory below `keepIn`. Returns that, if there was data. */
+    /**
+     * Removes a stopped controller's service, and moves its etcd data to a new directory below `keepIn`. Returns the new directory, if
+     * there was data.
+     */
     fence(dataDir: string, keepIn: string, deadline: Deadline): Promise<string | undefined>;
 
     /** Changes nothing: reports which files a reset would preserve, and whether it could. */
@@ -179,7 +185,7 @@ export interface DirsToEmpty extends InstallDirs {
     readonly criSocket?: string;
 }
 
-/** Exit code and output of `k0s reset`; absent if the report blocked it. */
+/** Exit code and output of `k0s reset`; absent if it did not run, because a mount remained or files could not be saved. */
 export interface ResetAnswer extends ResetReport {
     readonly exitCode?: number;
     readonly output?: string;
@@ -211,7 +217,7 @@ export interface BackupRequest {
     readonly files: readonly string[];
     /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */
     readonly omitBundles?: boolean;
-    /** SHA-256 of bundles that a restore does not need. Likewise left out, but not listed. */
+    /** SHA-256 of bundles that a restore does not need. They are left out as with `omitBundles`, but not listed. */
     readonly newBundles?: readonly string[] | undefined;
     readonly manifest?: BackupManifest;
 }

@@ -8,7 +8,10 @@ import type { ProgramValues } from "./program";
 export interface MachineIdentity {
     /** Empty if the machine has no ID, which skips the comparison. */
     readonly machineId: string;
-    /** The marker's token, or "" for no marker. Undefined skips the comparison, for hosts that another operation may mark meanwhile. */
+    /**
+     * The `token` field of the marker, the file on the host that records which resource owns the node; "" for no marker. Undefined
+     * skips the comparison, for hosts whose marker another operation may write meanwhile.
+     */
     readonly token?: string;
 }
 
@@ -18,8 +21,8 @@ export function machineOf({ machineId, marker }: Pick<HostFacts, "machineId" | "
 }
 
 /** The exit code of `on_machine` in `scripts/prelude.sh` for a mismatch. */
-const REFUSED = 86;
-const ANSWER = /^another-machine\t(?<machineId>[^\t\n]*)\t(?<token>[^\t\n]*)\n$/;
+const MISMATCH_EXIT_CODE = 86;
+const MISMATCH_OUTPUT = /^another-machine\t(?<machineId>[^\t\n]*)\t(?<token>[^\t\n]*)\n$/;
 
 /** Tracks an operation's machine and the marker tokens that it accepts there: the one it found, or one that it wrote. */
 export class MachineGuard {
@@ -50,7 +53,7 @@ export class MachineGuard {
 
     /** Throws if the script reported a different machine, in which case it has changed nothing. */
     check({ exitCode, stdout }: ProgramOutcome, stage: string, host: string): void {
-        const found = exitCode === REFUSED ? ANSWER.exec(stdout.toString())?.groups : undefined;
+        const found = exitCode === MISMATCH_EXIT_CODE ? MISMATCH_OUTPUT.exec(stdout.toString())?.groups : undefined;
         if (found === undefined) return;
         const { machineId = "", token = "" } = found;
         const { machineId: expected } = this.machine;

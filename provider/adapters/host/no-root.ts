@@ -49,11 +49,11 @@ export function whyNoRoot({ user, access, exitCode, said }: Refusal): {
             advice: `Install sudo on the host, add it to the PATH of ${user}, or log in as root.`,
         };
     }
-    const free = `Check that the login shell of ${user} can run commands and that no command is forced (ForceCommand, authorized_keys).`;
+    const shellAdvice = `Check that the login shell of ${user} can run commands and that no command is forced (ForceCommand, authorized_keys).`;
     return access === "root"
-        ? { what: `${user} cannot run a shell`, advice: `${free} Check that sh is in the user's PATH.` }
+        ? { what: `${user} cannot run a shell`, advice: `${shellAdvice} Check that sh is in the user's PATH.` }
         : {
               what: `${user} cannot run a shell as root`,
-              advice: `The user must be able to become root through sudo. ${free}`,
+              advice: `The user must be able to become root through sudo. ${shellAdvice}`,
           };
 }

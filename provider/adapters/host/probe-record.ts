@@ -1,6 +1,6 @@
 import { CommandError } from "../../basics/errors";
 
-/** How often a key may occur in the probe's output. */
+/** How often a key may occur in the output of `scripts/probe.sh`, which inspects a host. */
 type Count = "once" | "maybe" | "many";
 
 const KEYS: Readonly<Record<string, Count>> = {

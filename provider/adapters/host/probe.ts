@@ -26,7 +26,7 @@ import { parseRouterConfig } from "../k0s/router-config";
 import { parseK0sYaml } from "../k0s/yaml";
 import { splitCommandLine, unescaped } from "./unit-command";
 
-/** The ownership marker. This path survives `k0s reset`. */
+/** The marker: a file that records a node's owning resource, cluster, machine and unfinished operation. This path survives `k0s reset`. */
 export const MARKER_PATH = "/etc/pulumi-mke/node.json";
 
 /** k0sctl touches its lock every 10 s, and treats a lock older than this as abandoned (v0.32). */
@@ -93,7 +93,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
 const CACHE_SIZE = 16;
 const fingerprints = new Map<string, string>();
 
-/** `sha256:<hex>` of a certificate's public key, as in cluster pins. Throws on what is not a PEM certificate. */
+/** `sha256:<hex>` of a certificate's public key, as in `cluster.caFingerprint`. Throws if the text is not a PEM certificate. */
 export function caFingerprint(pem: string | Buffer): string {
     const text = pem.toString();
     const known = fingerprints.get(text);
@@ -113,25 +113,25 @@ function parseMarker(text: string): HostMarker {
         if (typeof marker[field] !== "string") throw new Error(`${field} is missing`);
     }
     if (marker.operation !== undefined && !isOperationRecord(marker.operation)) throw new Error("operation is missing");
-    if (marker.put !== undefined) checkPut(marker.put);
-    if (marker.flags !== undefined) checkTexts("flags", marker.flags);
-    if (marker.environment !== undefined) checkTexts("environment", [marker.environment]);
-    if (marker.files !== undefined) checkTexts("files", Object.values(marker.files));
+    if (marker.put !== undefined) checkInstalledItems(marker.put);
+    if (marker.flags !== undefined) requireStringList("flags", marker.flags);
+    if (marker.environment !== undefined) requireStringList("environment", [marker.environment]);
+    if (marker.files !== undefined) requireStringList("files", Object.values(marker.files));
     if (marker.maintenance !== undefined && !isMaintenanceRecord(marker.maintenance))
         throw new Error("maintenance is malformed");
     if (marker.baseline !== undefined && !isNodeHealth(marker.baseline)) throw new Error("baseline is malformed");
     return marker as HostMarker;
 }
 
-function checkPut(put: Partial<PutOnHost>): void {
+function checkInstalledItems(put: Partial<PutOnHost>): void {
     for (const field of ["files", "directories", "selinux", "units"] as const) {
-        checkTexts(field, put[field]);
+        requireStringList(field, put[field]);
     }
     const relative = [...(put.files ?? []), ...(put.directories ?? [])].find((path) => !path.startsWith("/"));
     if (relative !== undefined) throw new Error(`${JSON.stringify(relative)} is not an absolute path`);
 }
 
-function checkTexts(field: string, list: unknown): void {
+function requireStringList(field: string, list: unknown): void {
     if (!Array.isArray(list) || list.some((item) => typeof item !== "string")) {
         throw new Error(`${field} is not a list`);
     }
@@ -171,12 +171,14 @@ function unitFacts(record: ProbeRecord, role: NodeKind): UnitFacts | undefined {
         active: parts[2] ?? "",
         sub: parts[3] ?? "",
         restarts: Number(parts[4]),
-        args: splitCommandLine(record.one("init") === "openrc" ? unescaped(command) : command).flatMap(withoutCut),
+        args: splitCommandLine(record.one("init") === "openrc" ? unescaped(command) : command).flatMap(
+            withoutRedactedValue,
+        ),
     };
 }
 
 /** The probe writes `(cut)` in place of a secret. */
-function withoutCut(arg: string): string[] {
+function withoutRedactedValue(arg: string): string[] {
     const name = arg.replace(/[= ]?\(cut\).*$/s, "");
     return name === "" && arg !== "" ? [] : [name];
 }
@@ -291,7 +293,7 @@ function marker(record: ProbeRecord): HostMarker | undefined {
     }
 }
 
-/** `<sum> <mode> <owner> <number> <group> <number> <path>`. */
+/** Parses lines of the form `<sum> <mode> <owner> <UID> <group> <GID> <path>`. */
 function programFiles(record: ProbeRecord): NonNullable<HostFacts["files"]> {
     const files = record.all("file").map((line) => {
         const parts = /^(\S+) ([0-7]+) (\S+ \d+) (\S+ \d+) (\/.*)$/.exec(line);

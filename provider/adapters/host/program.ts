@@ -7,7 +7,7 @@
  *     <frame around the body>
  *
  * A value may span lines; a single quote in it stands as `'\''`. What the program prints comes back between
- * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, so that a profile may print what it likes before it
+ * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, so that a shell profile may print what it likes before it
  * and a logout script after it.
  */
 import { shellQuote } from "../../basics/shell";
@@ -62,7 +62,10 @@ export const PROGRAM_NAMES = [
 
 export type ProgramName = (typeof PROGRAM_NAMES)[number];
 
-/** These scripts change nothing, so they skip the machine check. Changes that are based on their output are guarded instead. */
+/**
+ * These scripts change nothing, so they skip the check that the host is still the expected machine. Changes that are based on their
+ * output are guarded instead.
+ */
 const READ_ONLY: ReadonlySet<ProgramName> = new Set([
     "probe",
     "read-files",

@@ -1,6 +1,6 @@
-/** What the scripts found and did before deleting anything (`scripts/lib-*.sh`). An absent field means "none". */
+/** What the scripts that reset a host found and did before deleting anything (`scripts/lib-*.sh`). An absent field means "none". */
 export interface ResetReport {
-    /** Original paths of the files that were saved; from a check, of those that would be. */
+    /** Original paths of the files that were saved; in a dry run, the files that would be saved. */
     readonly preserved?: readonly string[];
     /** The directory they were saved in. */
     readonly destination?: string;

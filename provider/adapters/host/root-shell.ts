@@ -19,7 +19,7 @@ const STDERR_KEPT = 64 * 1024;
 /** Bytes of login output to retain while searching for the ready line or the prompt. Must exceed the length of both. */
 const LINE_KEPT = 1024;
 
-/** See `HEARTBEAT` in program.ts. */
+/** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in program.ts). */
 const withoutHeartbeats = (stderr: string): string => stderr.replaceAll("\0", "");
 
 export interface ProgramOutcome {
@@ -38,10 +38,10 @@ interface RunningTask {
 
 /** Runs tasks as root on one host: directly, or through sudo with or without a password. */
 export class RootShell {
-    /** Known once a task has been started: the OpenSSH configuration may determine it. */
+    /** The SSH user. Known only once a task has been started, because the OpenSSH configuration may determine it. */
     private user = "";
     /** The first command that sends the sudo password. */
-    private first: Promise<RunningTask> | undefined;
+    private firstSudoTask: Promise<RunningTask> | undefined;
 
     constructor(
         private readonly endpoint: SshEndpoint,
@@ -84,13 +84,13 @@ export class RootShell {
         const content = new PassThrough();
         // The stream may fail before its reader has attached a listener. The reader still sees the failure.
         content.on("error", () => undefined);
-        let seen = 0;
+        let receivedBytes = 0;
         const counter = new Transform({
             transform: (chunk: Buffer, _encoding, done) => {
-                seen += chunk.length;
+                receivedBytes += chunk.length;
                 done(null, chunk);
             },
-            flush: (done) => done(seen === size ? null : this.cutOff(stage)),
+            flush: (done) => done(receivedBytes === size ? null : this.cutOff(stage)),
         });
         task.abort.promise.catch((error: unknown) => content.destroy(error as Error));
         // The failure reaches the reader through `content`.
@@ -160,8 +160,8 @@ export class RootShell {
     private async start(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
         this.user ||= await this.endpoint.user(deadline);
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
-        if (this.first === undefined) return (this.first = this.startNow(task, stage, deadline));
-        await this.first.catch((error: unknown) => {
+        if (this.firstSudoTask === undefined) return (this.firstSudoTask = this.startNow(task, stage, deadline));
+        await this.firstSudoTask.catch((error: unknown) => {
             if (error instanceof CommandError) throw error;
         });
         return this.startNow(task, stage, deadline);

@@ -179,7 +179,7 @@ export abstract class SshView implements HostView {
         return this.runOn(undefined, name, values, stage, failure, deadline);
     }
 
-    /** An address may lead to a copy of the machine, with the same host key. */
+    /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */
     private requireSameMachine({ machineId }: HostFacts): void {
         if (this.machineId !== "" && machineId !== this.machineId) {
             throw otherMachine("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);

@@ -15,9 +15,9 @@ export interface JoinerAddresses {
 }
 
 /**
- * Builds a joining controller's k0s.yaml: the helper's configuration without its host-specific settings (safety.md 17), plus the
- * joiner's addresses, deep-merged with the user's settings. The user's lists replace existing ones. `spec.api.sans` names the
- * cluster's endpoints, so it is kept, except for entries that are marked as the helper's own.
+ * Builds a joining controller's k0s.yaml: the configuration of an existing controller (the helper) without its host-specific settings
+ * (safety.md 17), plus the joiner's addresses, deep-merged with the user's settings. The user's lists replace existing ones.
+ * `spec.api.sans` names the cluster's endpoints, so it is kept, except for entries that are marked as the helper's own.
  */
 export function configForJoiner(
     helperConfig: unknown,
@@ -36,7 +36,10 @@ export function configForNewCluster(user: Tree | undefined, type: Balancer | und
     return merge(nodeLocal(type === "EnvoyProxy" ? { enabled: true } : { enabled: true, type }), user ?? {});
 }
 
-/** k0s rejects node-local load balancing beside an external address, so the program's address disables it in `config`. */
+/**
+ * k0s rejects node-local load balancing beside an external address, so if the user sets that address and `config` has the balancer
+ * setting, this adds `enabled: false` to the user's settings.
+ */
 function withoutBalancer(user: Tree | undefined, config: Tree): Tree {
     const conflicts = externalHostOf(user) !== undefined && nodeLocalIn(config)["enabled"] !== undefined;
     return merge(conflicts ? nodeLocal({ enabled: false }) : {}, user ?? {});
@@ -79,7 +82,7 @@ export function configAfter(
     after: Readonly<Record<string, unknown>> | undefined,
 ): string {
     const current = parseK0sYaml(own ?? "");
-    const base = baseOf(joiner);
+    const base = inheritedConfig(joiner);
     const start = isTree(current) ? current : { apiVersion: base["apiVersion"], kind: base["kind"] };
     const [sans, shared] = [hostSansIn(start), withHostSans(start, [])];
     const wanted = withoutBalancer(after, shared);
@@ -101,22 +104,22 @@ export function keptByCluster(
     before: readonly (Readonly<Record<string, unknown>> | undefined)[],
     after: Readonly<Record<string, unknown>> | undefined,
 ): string[] {
-    const base = baseOf(joiner);
-    return [...new Set(before.flatMap((earlier) => alsoIn(base, earlier ?? {}, after ?? {})))];
+    const base = inheritedConfig(joiner);
+    return [...new Set(before.flatMap((earlier) => removedButInherited(base, earlier ?? {}, after ?? {})))];
 }
 
-function alsoIn(base: Tree, earlier: Tree, after: Tree, prefix = ""): string[] {
+function removedButInherited(base: Tree, earlier: Tree, after: Tree, prefix = ""): string[] {
     return Object.entries(earlier).flatMap(([key, value]) => {
         const path = `${prefix}${key}`;
         const wanted = after[key];
         if (isTree(value) && (wanted === undefined || isTree(wanted))) {
-            return alsoIn(treeOf(base[key]), value, treeOf(wanted), `${path}.`);
+            return removedButInherited(treeOf(base[key]), value, treeOf(wanted), `${path}.`);
         }
         return wanted === undefined && isDeepStrictEqual(base[key], value) ? [path] : [];
     });
 }
 
-function baseOf({ helperConfig, address }: Joiner): Tree {
+function inheritedConfig({ helperConfig, address }: Joiner): Tree {
     return treeOf(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
 }
 
@@ -139,9 +142,9 @@ function revertRemoved(config: Tree, base: Tree, earlier: Tree, after: Tree): Tr
  * The configuration that joiners inherit: the helper's file, plus its effective addresses and ports. Copying the whole effective
  * configuration would pin the defaults of the helper's version, such as images.
  */
-export function handOnConfig(written: unknown, inForce: unknown): unknown {
-    if (!isTree(written)) return inForce;
-    const { api, storage } = treeOf(treeOf(inForce)["spec"]);
+export function handOnConfig(written: unknown, effectiveConfig: unknown): unknown {
+    if (!isTree(written)) return effectiveConfig;
+    const { api, storage } = treeOf(treeOf(effectiveConfig)["spec"]);
     const { address, port, k0sApiPort, externalAddress } = treeOf(api);
     const { peerAddress } = treeOf(treeOf(storage)["etcd"]);
     return merge(

@@ -36,7 +36,7 @@ function keysOf(provider: unknown): EncryptionKey[] {
     });
 }
 
-/** The parser's own message would quote the keys. */
+/** Discards a parse error, because its message would quote the encryption keys. */
 function parsed(text: string): unknown {
     try {
         return parseK0sYaml(text);

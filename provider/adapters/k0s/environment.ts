@@ -3,7 +3,7 @@ import type { Init } from "./unit-file";
 
 /**
  * The service's environment file, readable only by root. Variables in the unit itself would be visible to every local user through
- * systemd. The host probe expects this file next to the marker.
+ * systemd. `probe.sh` expects this file in the same directory as `node.json`.
  */
 export const ENVIRONMENT_PATH = "/etc/pulumi-mke/k0s.env";
 
@@ -19,7 +19,10 @@ export function referencePath(init: Init, role: NodeKind): string {
     return init === "systemd" ? `/etc/systemd/system/k0s${role}.service.d/pulumi-mke.conf` : `/etc/conf.d/k0s${role}`;
 }
 
-/** The new content of `referencePath`, with or without the reference. Undefined means that the file should not exist. */
+/**
+ * The new content of `referencePath`, with or without the line that loads the environment file. Undefined means that the file should
+ * not exist.
+ */
 export function referenceAfter(init: Init, found: string | undefined, isWanted: boolean): string | undefined {
     if (init === "systemd") return isWanted ? DROP_IN : undefined;
     const others = (found ?? "").replace(LINE, "");

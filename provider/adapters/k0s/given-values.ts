@@ -6,12 +6,12 @@ import { splitFlag } from "../../model/flags";
  * each value next to the name of its field or flag, and that name is kept.
  */
 export function withoutValues(
-    words: string,
+    message: string,
     { installFlags, k0sConfig }: Pick<NodeSettings, "installFlags" | "k0sConfig">,
 ): string {
     const given = [...installFlags.map((flag) => splitFlag(flag).value), ...textsIn(k0sConfig)];
     const quoted = new Set(given.flatMap(partsOf).map((text) => JSON.stringify(text)));
-    return words.replace(/"(?:[^"\\\n]|\\.)*"/g, (text) => (quoted.has(text) ? '"…"' : text));
+    return message.replace(/"(?:[^"\\\n]|\\.)*"/g, (text) => (quoted.has(text) ? '"…"' : text));
 }
 
 /** k0s may quote a single element of a list-valued flag. */

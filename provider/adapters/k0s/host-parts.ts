@@ -47,7 +47,8 @@ export function lacksUnicastPeer(config: unknown, address: string): boolean {
 }
 
 const etcdRule: Rule = (name, value) => {
-    // k0s checks its default etcd directory to see whether it has joined (controller.go, 1.36.3), so it would rejoin at every start.
+    // k0s checks its default etcd directory to see whether it has joined (controller.go, 1.36.3), so with a custom `data-dir` it would
+    // rejoin at every start.
     if (name === "data-dir") return undefined;
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
@@ -72,7 +73,7 @@ function setBindAddress(api: unknown, ownAddress: string): void {
 function changeArgs(component: unknown, at: string, rule: Rule): string[] {
     if (!isTree(component)) return [];
     const changed: string[] = [];
-    const ruled = (kind: string, name: string, value: string): string | undefined => {
+    const applyRule = (kind: string, name: string, value: string): string | undefined => {
         const result = rule(name, value);
         if (result !== value) changed.push(`${at}.${kind}.${name}`);
         return result;
@@ -80,7 +81,7 @@ function changeArgs(component: unknown, at: string, rule: Rule): string[] {
     const { extraArgs, rawArgs } = component;
     if (isTree(extraArgs)) {
         const kept = Object.entries(extraArgs).flatMap(([name, value]): [string, unknown][] => {
-            const result = ruled("extraArgs", name, textOf(value));
+            const result = applyRule("extraArgs", name, textOf(value));
             return result === undefined ? [] : [[name, result === textOf(value) ? value : result]];
         });
         (component as Tree)["extraArgs"] = Object.fromEntries(kept);
@@ -88,7 +89,7 @@ function changeArgs(component: unknown, at: string, rule: Rule): string[] {
     if (Array.isArray(rawArgs)) {
         (component as Tree)["rawArgs"] = rawArgsIn(rawArgs).flatMap((arg) => {
             const value = arg.value ?? "";
-            const result = ruled("rawArgs", arg.name, value);
+            const result = applyRule("rawArgs", arg.name, value);
             return result === undefined ? [] : result === value ? arg.words : withValue(arg, result);
         });
     }

@@ -9,10 +9,10 @@ const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
 /**
  * The flags of `k0s install controller|worker` for a joining node, in the unit's order. The user's flags come last.
- * `--kubelet-extra-args` is merged, because k0s accepts it only once (observed.md 8). `more`: flags that the cluster requires.
+ * `--kubelet-extra-args` is merged, because k0s accepts it only once (observed.md 8). `clusterFlags`: flags that the cluster requires.
  */
-export function installFlags(inputs: NodeInputs, peerAddress: string, more: readonly string[] = []): string[] {
-    const own = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));
+export function installFlags(inputs: NodeInputs, peerAddress: string, clusterFlags: readonly string[] = []): string[] {
+    const userFlags = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));
     return [
         ...(inputs.role === "worker" ? [] : [`--config=${CONFIG_PATH}`]),
         `--data-dir=${inputs.dataDir}`,
@@ -20,8 +20,8 @@ export function installFlags(inputs: NodeInputs, peerAddress: string, more: read
         `--token-file=${TOKEN_PATH}`,
         ...(inputs.role === "controller+worker" ? ["--enable-worker"] : []),
         ...kubeletFlags(inputs, peerAddress),
-        ...more,
-        ...own,
+        ...clusterFlags,
+        ...userFlags,
     ];
 }
 
@@ -31,10 +31,10 @@ function kubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
         .filter(([key]) => !RESERVED_LABEL.test(key))
         .map(([key, value]) => `${key}=${value}`);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
-    const [, ...further] = nodeIps(inputs);
+    const [, ...otherNodeIps] = nodeIps(inputs);
     const extra = [
         ...(inputs.nodeName === undefined ? [] : [`--hostname-override=${inputs.nodeName}`]),
-        ...(inputs.privateAddress === undefined ? [] : [`--node-ip=${[peerAddress, ...further].join(",")}`]),
+        ...(inputs.privateAddress === undefined ? [] : [`--node-ip=${[peerAddress, ...otherNodeIps].join(",")}`]),
         ...inputs.installFlags
             .filter((flag) => flag.startsWith(KUBELET_EXTRA_ARGS))
             .map((flag) => flag.slice(KUBELET_EXTRA_ARGS.length)),

@@ -13,7 +13,10 @@ interface Configuration {
     readonly args: readonly string[];
 }
 
-/** Follows k0s's konnectivityagent.go and kubeproxy.go. `controller` is the default of `spec.api.address`. */
+/**
+ * The addresses at which konnectivity-agent and kube-proxy reach the control plane. Follows k0s's konnectivityagent.go and
+ * kubeproxy.go. `controller` is the default of `spec.api.address`.
+ */
 export function controlPlaneAccessOf(
     { node, clusterWide, args }: Configuration,
     controller: string,

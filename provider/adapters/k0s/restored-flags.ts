@@ -23,7 +23,7 @@ export function restoredFlags(inputs: NodeInputs, peerAddress: string, archived:
     return installFlags({ ...inputs, installFlags: [...inherited, ...inputs.installFlags] }, peerAddress);
 }
 
-/** A unit that was edited by hand may have `--flag value`. */
+/** Rewrites `--flag value`, which a hand-edited unit may have, as `--flag=value`. */
 function joined(args: readonly string[]): string[] {
     return args.flatMap((arg, index) => {
         const next = args[index + 1] ?? "-";

@@ -8,7 +8,7 @@ const DENIED = /^admission webhook .* denied the request|ValidatingAdmissionPoli
 export function evictionIn({ code, reason, causes }: KubeError): Eviction | undefined {
     if (code === 404 || code === 409) return "gone";
     if (code === 429) return { blocked: budgetsIn(causes) ?? reason };
-    // An Eviction cannot be created there, but the namespace controller is about to delete the pod.
+    // An Eviction cannot be created in a terminating namespace, but the namespace controller is about to delete the pod.
     if (causes.some((cause) => cause.reason === "NamespaceTerminating"))
         return { failed: "its namespace is being deleted" };
     if (code >= 500 || DENIED.test(reason)) return { failed: reason };

@@ -87,7 +87,7 @@ export interface KubeSystem {
     podsOn(nodeName: string): Promise<readonly SystemPod[]>;
     /** The pods in `kube-system`, by Node name. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
-    /** Creates a pod of the component `PROBE` on a Node. A pod of that name may exist already. */
+    /** Creates a pause pod that tests the Node's pod network. Does nothing if a pod of that name exists. */
     createProbe(name: string, nodeName: string, image: string): Promise<void>;
     annotatePod(name: string, annotations: Annotations): Promise<void>;
     /** A missing pod is fine. Without `gracePeriodSeconds`, the pod's own applies. */
@@ -108,7 +108,7 @@ export interface KubeStorage {
 export interface KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
     podsIn(namespace: string, selector: readonly Requirement[]): Promise<readonly WorkloadPod[]>;
-    /** Undefined if the object does not exist, or is of another kind. */
+    /** Undefined if the object does not exist, or is not a Deployment, ReplicaSet or StatefulSet. */
     scalable(owner: Owner): Promise<ScalableObject | undefined>;
 }
 

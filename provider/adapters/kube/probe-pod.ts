@@ -7,8 +7,9 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 const LIFETIME = 900;
 
 /**
- * A pod on the pod network that meets the "restricted" Pod Security Standard. `nodeName` bypasses cordons and the scheduler. It has
- * no priority and requests nothing, so it never displaces another pod; the limits satisfy a ResourceQuota.
+ * A pause pod that tests whether a Node can give pods an IP address. It meets the "restricted" Pod Security Standard. `nodeName`
+ * bypasses cordons and the scheduler. It has no priority and requests nothing, so it never displaces another pod; the limits satisfy a
+ * ResourceQuota.
  */
 export function probePod(name: string, nodeName: string, image: string): V1Pod {
     return {

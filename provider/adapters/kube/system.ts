@@ -60,7 +60,10 @@ function qualified(namespace: string | undefined, name: string): string {
     return namespace === undefined || namespace === NAMESPACE ? name : `${namespace}/${name}`;
 }
 
-/** undefined for an application's pod, and for a pod that has completed, except a probe, which must be found to be deleted. */
+/**
+ * Returns undefined for a pod that is neither in kube-system nor of a DaemonSet, and for a completed pod. pulumi-mke's own network
+ * test pod (`PROBE`) is returned even when completed, so that it can be deleted.
+ */
 export function parseSystemPod(json: unknown): SystemPod | undefined {
     const pod = Fields.of(json);
     const owners = pod.inner("metadata").list("ownerReferences");
@@ -132,7 +135,8 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         .inner("nodeAffinity")
         .inner("requiredDuringSchedulingIgnoredDuringExecution")
         .list("nodeSelectorTerms");
-    // `matchFields` is not evaluated: a pod that such a term selects counts once it exists.
+    // `matchFields` is not evaluated: no pod is expected on a Node that only such a term selects, but a pod that exists there is still
+    // checked.
     const evaluable = terms.filter((term) => !term.has("matchFields"));
     const variables = spec.list("containers").flatMap((container) => container.list("env"));
     const apiHost = variables.find((one) => one.text("name") === "KUBERNETES_SERVICE_HOST")?.text("value");

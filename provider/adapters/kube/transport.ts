@@ -120,7 +120,7 @@ export class KubeTransport implements Transport {
             // Node.js omits Content-Length for a DELETE, and the server then ignores the preconditions in the body.
             headers: {
                 ...headers,
-                // Responses from 128 KiB shrink to a tenth, which saves decrypting them twice (SSH and TLS).
+                // The server compresses responses of 128 KiB or more to a tenth, and every byte is decrypted twice (SSH and TLS).
                 "accept-encoding": "gzip",
                 ...(content && { "content-length": content.length }),
             },

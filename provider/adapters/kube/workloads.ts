@@ -72,7 +72,7 @@ function volumesWith(source: string, spec: Fields): Fields[] {
     return spec.list("volumes").filter((volume) => volume.has(source));
 }
 
-/** A socket holds no data. */
+/** True if the pod may store data in this hostPath volume. A socket holds no data. */
 function isWritable(volume: Fields, spec: Fields): boolean {
     const mounts = [...spec.list("initContainers"), ...spec.list("containers")]
         .flatMap((container) => container.list("volumeMounts"))

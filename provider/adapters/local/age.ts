@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { ReadableStream } from "node:stream/web";
 import { promisify } from "node:util";
 
-/** The default of `age`: each guess costs about one second and 256 MiB. */
+/** The scrypt cost that `age` uses by default: each passphrase guess costs about one second and 256 MiB. */
 const WORK_FACTOR = 18;
 const LABEL = "age-encryption.org/v1/scrypt";
 const BLOCK_SIZE = 8;
@@ -41,7 +41,7 @@ export async function encryptWithPassphrase(content: Readable, passphrase: strin
     });
     // A stream that has already failed would be read as empty.
     if (content.destroyed) throw content.errored ?? new Error("the content ended early");
-    const encrypted = await encrypter.encrypt(pulled(content));
+    const encrypted = await encrypter.encrypt(toWebStream(content));
     return Readable.fromWeb(encrypted as ReadableStream);
 }
 
@@ -57,7 +57,7 @@ export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, pass
             return unseal(await keyFrom(passphrase, Buffer.from(salt, "base64"), Number(factor)), stanza.body);
         },
     });
-    const decrypted = await decrypter.decrypt(pulled(content));
+    const decrypted = await decrypter.decrypt(toWebStream(content));
     return Readable.fromWeb(decrypted as ReadableStream);
 }
 
@@ -75,7 +75,7 @@ export async function* withoutArmor(content: AsyncIterable<Buffer>): AsyncGenera
 }
 
 /** `Readable.toWeb` of Node.js 20 counts its buffer in chunks instead of bytes, and so reads gigabytes ahead. */
-function pulled(content: AsyncIterable<Buffer>): globalThis.ReadableStream<Uint8Array> {
+function toWebStream(content: AsyncIterable<Buffer>): globalThis.ReadableStream<Uint8Array> {
     return ReadableStream.from(content);
 }
 

@@ -49,8 +49,8 @@ export interface DialTarget {
 
 /**
  * Retries until it connects, exceeds `dialErrorLimit` or reaches the deadline. Wrong credentials, a wrong host key and other
- * non-retryable errors fail immediately. The exception is a rejected key that may be installed later, which is reported to
- * `onLateKey`. Throws ConnectionError, HostKeyError, OtherMachineError or InputError.
+ * non-retryable errors fail immediately. The exception is a rejected login key that a new machine may still install during its first
+ * boot, which is reported to `onLateKey`. Throws ConnectionError, HostKeyError, OtherMachineError or InputError.
  */
 export async function dial(
     target: DialTarget,
@@ -149,8 +149,8 @@ class Attempt {
 
     async run(deadline: Deadline): Promise<DialedConnection> {
         const { login, open } = this.route;
-        const own = login.perDialTimeout > 0 ? login.perDialTimeout * 1000 : LONGEST_ATTEMPT;
-        const limit = deadline.within(own);
+        const attemptTimeout = login.perDialTimeout > 0 ? login.perDialTimeout * 1000 : LONGEST_ATTEMPT;
+        const limit = deadline.within(attemptTimeout);
         const stream = await open?.(limit);
         await this.connect(stream, limit);
         const hostKey = { type: typeOf(this.key), fingerprint: fingerprintOf(this.key) };
@@ -232,10 +232,10 @@ class Attempt {
 
     private verify(key: Buffer): boolean {
         this.key = key;
-        const right = this.expected === undefined || this.expected.fingerprint === fingerprintOf(key);
-        if (!right) this.wrongKey = key;
+        const isExpected = this.expected === undefined || this.expected.fingerprint === fingerprintOf(key);
+        if (!isExpected) this.wrongKey = key;
         else this.objection = this.route.knownHost?.objectionTo({ type: typeOf(key), fingerprint: fingerprintOf(key) });
-        return right && this.objection === undefined;
+        return isExpected && this.objection === undefined;
     }
 }
 
@@ -251,11 +251,11 @@ function wrongHostKey(
     const shown = presented.map((key) => `${typeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
     if (bound?.address !== undefined) return movedAway(host, bound, shown);
     const wanted = [expected?.type, expected?.fingerprint].filter((part) => part !== undefined).join(" ");
-    const was = bound === undefined ? `hostKey is ${wanted}` : `the pinned key is ${wanted}`;
+    const expectation = bound === undefined ? `hostKey is ${wanted}` : `the pinned key is ${wanted}`;
     return new HostKeyError({
         stage: "connecting",
         host,
-        what: `host key mismatch: ${was}, the host presented ${shown}`,
+        what: `host key mismatch: ${expectation}, the host presented ${shown}`,
         advice: "If the machine has a new key, set hostKey to that key. Otherwise, stop: this may be a man-in-the-middle attack.",
     });
 }

@@ -55,12 +55,12 @@ export class SshEndpoint {
 
     /** Starts a command; `onAbort` is called when its deadline passes or its connection breaks. */
     async exec(line: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
-        return this.retryUnused(deadline, (session) => session.exec(line, deadline, onAbort));
+        return this.retryIfConnectionBroke(deadline, (session) => session.exec(line, deadline, onAbort));
     }
 
     /** Opens a TCP connection from the host. */
     async forward(address: string, port: number, deadline: Deadline): Promise<Duplex> {
-        return this.retryUnused(deadline, (session) => session.forward(address, port, deadline));
+        return this.retryIfConnectionBroke(deadline, (session) => session.forward(address, port, deadline));
     }
 
     /** Closes the connections, even if other operations are using them. */
@@ -69,7 +69,7 @@ export class SshEndpoint {
     }
 
     /** A pooled connection may have broken unnoticed since its last use: nothing ran yet, so a new one is tried once. */
-    private async retryUnused<T>(deadline: Deadline, use: (session: SshSession) => Promise<T>): Promise<T> {
+    private async retryIfConnectionBroke<T>(deadline: Deadline, use: (session: SshSession) => Promise<T>): Promise<T> {
         const session = await this.connected(deadline);
         try {
             return await use(session);

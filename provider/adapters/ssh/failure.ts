@@ -10,7 +10,7 @@ import type { Route } from "./route";
 /** OpenSSH disconnects before all methods have been tried (`MaxAuthTries`, default 6). */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
 
-const ROTATED = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
+const ROTATED_KEY_ADVICE = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
 
 /** OpenSSH's banners for a rejected connection. The first is used since 9.8. */
 const TURNED_AWAY = /^(Not allowed at this time|Exceeded MaxStartups)/;
@@ -63,19 +63,19 @@ export class Failure {
     /** The server or an intermediary closed the connection. */
     closed(cause?: Error): ConnectionError {
         const { port } = this.login;
-        const words = firstLine(this.banner).trimEnd().slice(0, BANNER_LENGTH);
-        if (words === "" || SPEAKS_SSH.test(this.banner)) {
+        const bannerLine = firstLine(this.banner).trimEnd().slice(0, BANNER_LENGTH);
+        if (bannerLine === "" || SPEAKS_SSH.test(this.banner)) {
             return this.for("the connection was closed during the SSH handshake", { cause });
         }
-        if (TURNED_AWAY.test(words)) {
-            return this.for(`sshd is temporarily rejecting connections: "${words}"`, {
+        if (TURNED_AWAY.test(bannerLine)) {
+            return this.for(`sshd is temporarily rejecting connections: "${bannerLine}"`, {
                 cause,
                 advice:
                     "sshd blocks an address after failed logins (PerSourcePenalties) and drops connections when too many clients " +
                     "log in at once (MaxStartups). Retry in a minute, or raise `connection.dialErrorLimit`.",
             });
         }
-        return this.for(`the service on port ${port} is not an SSH server: "${words}"`, {
+        return this.for(`the service on port ${port} is not an SSH server: "${bannerLine}"`, {
             cause,
             advice: "Check `host`, `connection.port` and `connection.proxy`.",
         });
@@ -112,7 +112,7 @@ export class Failure {
         const error = this.for(
             `authentication failed for user ${this.login.user} (tried: ${ways.join(", ")})${asked}`,
             {
-                advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED}`,
+                advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED_KEY_ADVICE}`,
                 output: skipped.length === 0 ? undefined : skipped.join("\n"),
                 retryable: false,
                 cause,

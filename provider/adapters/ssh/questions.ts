@@ -1,8 +1,8 @@
 import type { Prompt } from "ssh2";
 
 /**
- * Responds to keyboard-interactive prompts. The first hidden prompt gets the password, also if it is repeated for another user
- * directory. Any other prompt asks for a one-time code or a new password, and gets an empty response.
+ * Responds to keyboard-interactive prompts. The first hidden prompt gets the password, also if it is repeated for another account
+ * database, such as LDAP. Any other prompt asks for a one-time code or a new password, and gets an empty response.
  */
 export class Questions {
     /** The last prompt that could not be answered. */

@@ -42,9 +42,9 @@ export class SshSession {
     private readonly disconnect: () => void;
     private readonly commands = new Queue(MAX_COMMANDS);
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
-    private open = 0;
+    private openChannels = 0;
     /** Why the connection was lost, if it was. */
-    private lost: string | undefined;
+    private lostReason: string | undefined;
     private retired = false;
     /** When the last command's channel closed. */
     private lastClosed = -Infinity;
@@ -118,7 +118,7 @@ export class SshSession {
         start: (done: (error: Error | undefined, channel: ClientChannel) => void) => void,
         attach: (channel: ClientChannel) => T,
     ): Promise<T> {
-        if (this.lost !== undefined) throw this.lostBy(this.lost);
+        if (this.lostReason !== undefined) throw this.lostBy(this.lostReason);
         this.enter();
         let abort: (error: MkeError) => void = () => undefined;
         let abandoned = false;
@@ -194,7 +194,7 @@ export class SshSession {
      * close in time.
      */
     stop(channel: ClientChannel): void {
-        if (this.lost !== undefined) return;
+        if (this.lostReason !== undefined) return;
         try {
             channel.close();
             // A channel counts as closed only once all of its output was read.
@@ -216,8 +216,8 @@ export class SshSession {
     }
 
     private lose(reason: string): void {
-        if (this.lost !== undefined) return;
-        this.lost = reason;
+        if (this.lostReason !== undefined) return;
+        this.lostReason = reason;
         this.retire();
         const waiting = [...this.abortOnLoss];
         this.abortOnLoss.clear();
@@ -231,13 +231,13 @@ export class SshSession {
     }
 
     private enter(): void {
-        if (this.open === 0) this.events.onBusy();
-        this.open += 1;
+        if (this.openChannels === 0) this.events.onBusy();
+        this.openChannels += 1;
     }
 
     private leave(): void {
-        this.open -= 1;
-        if (this.open === 0) this.events.onIdle();
+        this.openChannels -= 1;
+        if (this.openChannels === 0) this.events.onIdle();
     }
 
     private timedOut(reason: string, { input }: Deadline): TimeoutError {

@@ -29,11 +29,11 @@ export interface ServerAccess {
 
 /** The connections for one address, port, user and set of credentials, shared by all operations: one per machine that responded there. */
 export class SharedConnections {
-    private readonly living = new Map<string, SshSession>();
+    private readonly openSessions = new Map<string, SshSession>();
     private readonly dialling = new Map<string, Promise<SshSession>>();
     /** The latest failure of the current connection attempts. */
     private lastFailure: string | undefined;
-    /** Set while the dialling waits for a key to be installed. */
+    /** Set while rejected logins are retried, because a new machine may still install the authorized key. */
     private rejection: LateKeyError | undefined;
     private hasLoggedIn = false;
     private resolvedPort: number | undefined;
@@ -49,34 +49,34 @@ export class SharedConnections {
         const other = this.dialledForOthers(key, bound);
         if (other !== undefined) await this.ended(other, deadline);
         for (;;) {
-            const session = this.livingTo(bound);
+            const session = this.openSessionTo(bound);
             if (session !== undefined) return session;
-            const own = !this.dialling.has(key);
+            const isOwnAttempt = !this.dialling.has(key);
             const dialling = this.dialling.get(key) ?? this.connect(bound, deadline);
-            if (own) {
+            if (isOwnAttempt) {
                 const ended = (): void => void this.dialling.delete(key);
                 this.dialling.set(key, dialling);
                 dialling.then(ended, ended);
             }
             try {
-                return await before(deadline, dialling, () => this.gaveUp(deadline));
+                return await before(deadline, dialling, () => this.timeoutError(deadline));
             } catch (error) {
                 // The shared attempt had a shorter deadline, so retry with this caller's.
                 const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
-                if (own || !retryable || deadline.expired) throw error;
+                if (isOwnAttempt || !retryable || deadline.expired) throw error;
             }
         }
     }
 
     /** Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login. */
     private dialledForOthers(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
-        const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.livingTo(bound) !== undefined;
+        const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.openSessionTo(bound) !== undefined;
         return isOwn ? undefined : [...this.dialling.values()][0];
     }
 
     private async ended(dialling: Promise<SshSession>, deadline: Deadline): Promise<void> {
         try {
-            await before(deadline, dialling, () => this.gaveUp(deadline));
+            await before(deadline, dialling, () => this.timeoutError(deadline));
         } catch (error) {
             // The other attempt may have had a shorter deadline, or have been pinned to a different machine.
             if (deadline.expired) throw error;
@@ -84,7 +84,7 @@ export class SharedConnections {
     }
 
     isLiving(session: SshSession): boolean {
-        return this.living.get(originKey(session.origin)) === session;
+        return this.openSessions.get(originKey(session.origin)) === session;
     }
 
     /** Keeps idle connections open until the returned function is called. */
@@ -98,12 +98,12 @@ export class SharedConnections {
     }
 
     close(): void {
-        for (const session of [...this.living.values()]) this.end(session);
+        for (const session of [...this.openSessions.values()]) this.end(session);
     }
 
-    private livingTo(bound: Bound | undefined): SshSession | undefined {
-        if (bound?.address !== undefined) return this.living.get(originKey(bound));
-        const sessions = [...this.living.values()];
+    private openSessionTo(bound: Bound | undefined): SshSession | undefined {
+        if (bound?.address !== undefined) return this.openSessions.get(originKey(bound));
+        const sessions = [...this.openSessions.values()];
         return sessions.findLast(
             ({ origin: { hostKey } }) => (bound?.hostKey ?? hostKey).fingerprint === hostKey.fingerprint,
         );
@@ -111,16 +111,16 @@ export class SharedConnections {
 
     private async connect(bound: Bound | undefined, deadline: Deadline): Promise<SshSession> {
         const { host, login, open, slot } = this.access;
-        const leave = await slot.enter(deadline, () => this.gaveUp(deadline));
+        const leave = await slot.enter(deadline, () => this.timeoutError(deadline));
         try {
-            const heard = deadline.withListener((failure) => {
+            const reportingDeadline = deadline.withListener((failure) => {
                 this.lastFailure = failure;
                 deadline.tell(failure);
             });
             const route = await resolveRoute(host, login, open, deadline);
             this.resolvedPort = route.login.port;
             const target = { host, bound, isFirstContact: bound === undefined && !this.hasLoggedIn };
-            const dialed = await dial(target, route, heard, (rejection) => (this.rejection = rejection));
+            const dialed = await dial(target, route, reportingDeadline, (rejection) => (this.rejection = rejection));
             this.hasLoggedIn = true;
             this.lastFailure = undefined;
             const session: SshSession = new SshSession(host, dialed, {
@@ -128,7 +128,7 @@ export class SharedConnections {
                 onIdle: () => this.idle(session),
                 onRetired: () => this.forget(session),
             });
-            this.living.set(originKey(session.origin), session);
+            this.openSessions.set(originKey(session.origin), session);
             this.idle(session);
             return session;
         } finally {
@@ -152,7 +152,7 @@ export class SharedConnections {
 
     private forget(session: SshSession): void {
         this.busy(session);
-        if (this.isLiving(session)) this.living.delete(originKey(session.origin));
+        if (this.isLiving(session)) this.openSessions.delete(originKey(session.origin));
     }
 
     private end(session: SshSession): void {
@@ -160,7 +160,7 @@ export class SharedConnections {
         session.close();
     }
 
-    private gaveUp({ input }: Deadline): ConnectionError {
+    private timeoutError({ input }: Deadline): ConnectionError {
         if (this.rejection !== undefined) return this.rejection;
         const port = this.resolvedPort ?? this.access.login.port ?? DEFAULT_LOGIN.port;
         const why = this.lastFailure === undefined ? "no response" : firstLine(this.lastFailure);

@@ -32,7 +32,10 @@ export class KnownHost {
             : KEY_TYPES.filter((type) => this.keys.some((key) => key.type === type));
     }
 
-    /** Why the key must be rejected, if it must. A type without an entry is only negotiated for a key that state has pinned. */
+    /**
+     * Returns the error if known_hosts rejects the key. If the host's entries are all of other key types, the key is accepted: such a
+     * type is negotiated only for a key that is already pinned in Pulumi's state.
+     */
     objectionTo({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);
         if (revoked !== undefined) {
