@@ -72,7 +72,10 @@ export const runBeforeUpgrade = onlyIf(
     ),
 );
 
-/** Runs while the upgrade is still recorded, so a failure holds the other nodes back and the next run repeats the hook. */
+/**
+ * Runs before the node's upgrade is marked complete, so a failure blocks the other nodes and the next run repeats the
+ * hook.
+ */
 export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
     milestone("running afterUpgrade", limit, (machine: Machine, deadline: Deadline) =>
@@ -130,13 +133,16 @@ async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadl
 /** How errors refer to a list of commands. */
 interface CommandList {
     readonly stage: string;
-    /** The inputs that hold the list and its time limit. */
+    /**
+     * `input` and `limit` name the inputs that hold the commands and their timeout, such as `hooks.beforeAdd` and
+     * `timeouts.hook`.
+     */
     readonly input: string;
     readonly limit: string;
     readonly advice?: Advice;
 }
 
-/** A command is named by its position, because its text may hold a secret. */
+/** Runs the commands in order. Messages identify a command by its index, because its text may hold a secret. */
 export async function runCommands(
     { target, inputs, log, hasSecretCommands }: Machine,
     commands: readonly string[],
@@ -161,7 +167,10 @@ export async function runCommands(
     return counted(commands.length, "command");
 }
 
-/** A command outlives a dropped connection or a killed run. This waits for it, so that two copies never run at once. */
+/**
+ * Runs a command once no earlier command is running on the host. Commands outlive a dropped connection or a killed
+ * Pulumi run.
+ */
 export async function runAlone(
     target: Host,
     command: string,

@@ -32,9 +32,12 @@ export interface Operation {
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
-    /** The node has already been changed, by an interrupted run or by the removal half of a rebuild. */
+    /**
+     * The node has already been changed: by an interrupted run, or because this run removed it in order to join it
+     * again.
+     */
     readonly begunBefore: boolean;
-    /** Ownership token of the resource (safety.md 6). */
+    /** Identifies the Pulumi resource that owns the node (safety.md 6). Unrelated to k0s's join token. */
     readonly token: string;
     readonly progress: Progress;
     /** Shared by all operations of this run on this cluster. */
@@ -52,7 +55,10 @@ export interface Operation {
     readonly departures: () => Departures;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
-    /** The hosts and Node names in `PULUMI_MKE_ACCEPT_DEGRADED`. */
+    /**
+     * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
+     * pass.
+     */
     readonly accepted?: readonly string[];
     /** Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a delete. */
     readonly hasSecretCommands?: boolean | undefined;
@@ -92,9 +98,9 @@ export interface Progress {
     /** The result of the latest health checks. */
     health?: NodeHealth;
     kubeletStart?: KubeletStart;
-    /** When a successor last passed its checks, on the clock of `performance.now()`. */
+    /** When a node that replaces this one last passed its health checks, by `performance.now()`. */
     successorProvenAt?: number;
-    /** The claims whose volumes the removal gives up. */
+    /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
@@ -112,7 +118,10 @@ export interface HostOperation extends Operation {
     readonly hostFacts: HostFacts;
     /** Checks report the current state instead of waiting for it to improve. */
     readonly isDryRun?: boolean;
-    /** No record has the node's name yet, so its join may start over under another one. */
+    /**
+     * The node's name has not been stored anywhere yet. If `hooks.beforeAdd` renames the host, the join may start over
+     * with the new name.
+     */
     readonly mayRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetched?: string | undefined;
@@ -121,7 +130,10 @@ export interface HostOperation extends Operation {
      * and a later pass of the reconcile loop completes the join.
      */
     readonly yieldsLock?: () => boolean;
-    /** For the state: set if `inputs` has discovered or default directories that differ from the program's. */
+    /**
+     * Set if the directories in `inputs` were discovered or defaulted, and differ from the Pulumi program's. Saved in
+     * the resource's state.
+     */
     readonly directories?: Directories | undefined;
 }
 
@@ -134,7 +146,10 @@ export interface Machine extends Pick<
     readonly isLastController?: boolean;
 }
 
-/** What installing k0s on a host needs. It contacts no cluster, so it also serves the first controller. */
+/**
+ * The part of an operation that installing k0s needs. It has no cluster connection, so the first controller can use it
+ * too.
+ */
 export interface Installation extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "begunBefore"> {
     readonly held: Pick<HeldLock, "prove" | "record" | "found">;
     readonly cluster: { readonly config: unknown; readonly helperFacts: { readonly clusterId: string } };

@@ -13,12 +13,15 @@ export function proveLock(operation: Operation): Promise<void> {
     return withRetries(operation, () => operation.held.prove(), commandDeadline());
 }
 
-/** Extends the Lease before a join or leave, which may interrupt the API. Retries like `proveLock`. */
+/**
+ * Extends the lock's Lease before an etcd membership change, during which the API may be unavailable for renewals.
+ * Retries like `proveLock`.
+ */
 export function stretchLock(operation: Operation, seconds = JOIN_LEASE_SECONDS): Promise<void> {
     return withRetries(operation, () => operation.held.stretch(seconds), commandDeadline());
 }
 
-/** Restores the normal duration once the API is available again. */
+/** Restores the Lease's normal duration once the API is available again. */
 export function shortenLock(operation: Operation): Promise<void> {
     const deadline = Deadline.afterSeconds(operation.inputs.timeouts.api, "timeouts.api");
     return withRetries(operation, () => operation.held.stretch(SHORT_LEASE_SECONDS), deadline);

@@ -20,7 +20,7 @@ import { COMMAND_SECONDS } from "./timing";
 
 const RECORDING = "recording the operation";
 
-/** Records the join, and clears the removal record of any earlier controller at the same addresses. */
+/** Records the join. For a controller, also drops its addresses from the cluster's list of removed controllers. */
 export const recordJoin = stage(RECORDING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     await write(operation, { host: operation, record: recordOf(operation, "add") }, deadline);
     if (operation.kind === "controller") await forgetRemoved(operation);
@@ -34,7 +34,10 @@ export const recordRemoval = stage(
         write(operation, { host, record }, deadline),
 );
 
-/** For a removal that was undone. The record of any other unfinished operation is restored. */
+/**
+ * Clears the record of a removal that was rolled back. If it had replaced the record of another unfinished operation,
+ * restores that record.
+ */
 export const withdrawRemoval = stage(
     RECORDING,
     COMMAND_SECONDS,
@@ -198,7 +201,10 @@ export async function noteFiles(
     await rewriteMarker(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
 }
 
-/** Writes the baseline and the maintenance record of `progress` to the marker, and changes nothing else there. */
+/**
+ * Saves the node's health before the change (`progress.baseline`) and `progress.maintenance` in the marker. Keeps the
+ * operation record.
+ */
 export function noteProgress(operation: Installation, deadline: Deadline): Promise<void> {
     return rewriteMarker(operation, putOn(operation), deadline);
 }

@@ -33,7 +33,10 @@ interface Limits<T> {
     readonly maintenance: { readonly timeout: T; readonly rebootTimeout: T };
 }
 
-/** How long a stage may take: seconds, or a function that selects an input. It is generic so that it also yields the input's name. */
+/**
+ * How long a stage may take: seconds, or a selector such as `({ timeouts }) => timeouts.api`. The selector is also
+ * applied to the inputs' names, so that a timeout error can name the input to raise.
+ */
 export type Limit = number | (<T>(inputs: Limits<T>) => T);
 
 function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
@@ -86,7 +89,10 @@ type ValueOf<E extends End> = E extends Answer<infer T> ? T : void;
 type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline] ? Args : Required<Rest>;
 
 interface StageOptions {
-    /** The stage completes or rolls back the one before it, so it starts even if the engine has exited (safety.md 18). */
+    /**
+     * The stage completes or rolls back the one before it, so it starts even if the Pulumi engine has exited
+     * (safety.md 18).
+     */
     readonly startsWithoutEngine?: boolean;
     /** The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a failing webhook. */
     readonly retriesApi?: boolean;

@@ -4,7 +4,9 @@ import { Deadline } from "../basics/deadline";
 export const COMMAND_SECONDS = 60;
 export const CHECK_SECONDS = 60;
 
-/** The lock's duration: normally, and while the API may be unavailable (safety.md 14). */
+/**
+ * The duration of the cluster lock's Lease: normally, and while the API may be unavailable for renewals (safety.md 14).
+ */
 export const SHORT_LEASE_SECONDS = 60;
 export const JOIN_LEASE_SECONDS = 15 * 60;
 

@@ -18,8 +18,9 @@ import { requireDead } from "./prove-dead";
 const READ_SECONDS = 30;
 
 /**
- * Call immediately before an irreversible step. Verifies that the lock is still held and that etcd's members are those of the plan
- * (safety.md 7, 14). Returns the current facts, including each member's health.
+ * Call immediately before an irreversible step. Verifies that the lock is still held and that etcd's member list has
+ * not changed since the operation was planned (safety.md 7, 14). Returns the current cluster state, including each
+ * member's health.
  */
 export async function proveUnchanged(operation: Operation, stage: string): Promise<ClusterFacts> {
     const { held, cluster } = operation;
@@ -38,7 +39,10 @@ export async function proveUnchanged(operation: Operation, stage: string): Promi
     });
 }
 
-/** Also rechecks quorum, because another controller may have died during the drain (safety.md 8). */
+/**
+ * Runs `proveUnchanged`, and rechecks that the removal keeps quorum: another controller may have died during the drain
+ * (safety.md 8).
+ */
 export async function proveRemovable(
     operation: Operation,
     stage: string,
@@ -49,7 +53,7 @@ export async function proveRemovable(
     const { members } = facts;
     const member = members.find((candidate) => candidate.id === id);
     if (member === undefined) return;
-    // The machine may have come back during the backup.
+    // The machine that was presumed dead may have come back during the backup that precedes the removal.
     if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
     const removal = removalOf(member, members, operation.inputs.cluster.minControllers);
     requirePermission(operation, stage, members, mayRemove(removal));

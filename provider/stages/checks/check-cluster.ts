@@ -23,9 +23,10 @@ import { exemptDeparting } from "../../decide/state/departing";
 import { exemptForRepair } from "../../decide/state/dead";
 
 /**
- * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check"). Waits for transient
- * problems to pass, such as a new Node's flapping readiness. The target is exempt, and so are Nodes that concurrent operations add or
- * remove. Without a lock, it checks the plan's facts and does not wait.
+ * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
+ * Waits for transient problems to pass, such as a new Node's flapping readiness. Ignores the nodes in `exempt`, and
+ * Nodes that concurrent operations add or remove. If no lock is held, it checks only the cluster state that was read
+ * for planning, and does not wait.
  */
 export const requireStableCluster = stage(
     "checking the cluster",
@@ -46,7 +47,13 @@ export const requireStableCluster = stage(
                 const mayReuse = isFirst && hasRecentFacts(operation);
                 isFirst = false;
                 if (mayReuse) {
-                    const { facts, moving } = await look(operation, exempt, watch, deadline, operation.clusterFacts);
+                    const { facts, moving } = await readWithExemptions(
+                        operation,
+                        exempt,
+                        watch,
+                        deadline,
+                        operation.clusterFacts,
+                    );
                     if (clusterProblems(facts, moving).length === 0) return { done: true };
                 }
                 const problems = await findProblems(operation, exempt, watch, deadline);
@@ -74,7 +81,7 @@ export const verifyMembership = stage(
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
         const exempt = { nodeNames: [operation.nodeName], memberIds: [] };
-        // The plan accepted the existing problems, so this operation does not wait for them.
+        // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
         const watch = watchOthers(operation);
         const known = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
         const broken = await waitFor<readonly Problem[]>({
@@ -83,7 +90,7 @@ export const verifyMembership = stage(
             deadline,
             interval: 1000,
             look: async () => {
-                const { facts, moving } = await look(operation, exempt, watch, deadline);
+                const { facts, moving } = await readWithExemptions(operation, exempt, watch, deadline);
                 const found = facts.members.map((member) => member.id);
                 const differing = describeDifference(expected, found);
                 if (differing !== undefined) return { seen: differing };
@@ -118,12 +125,15 @@ function describeDifference(expected: readonly bigint[], found: readonly bigint[
 }
 
 /** Milliseconds; less than the time Kubernetes takes to mark a Node NotReady. */
-const RECENT = 30_000;
+const MAX_FACTS_AGE = 30_000;
 
-/** A joining worker cannot endanger quorum, so a healthy result from under its lock saves listing every Node again. */
+/**
+ * True if the cluster state that was read for planning may be reused, which saves listing every Node again. Only a
+ * joining worker reuses it, because a worker cannot endanger quorum.
+ */
 function hasRecentFacts({ kind, nodeName, cluster, clusterFacts }: Operation): boolean {
     const isJoiningWorker = kind === "worker" && nodeNamed(clusterFacts.nodes, nodeName) === undefined;
-    return isJoiningWorker && cluster.kube.now() - clusterFacts.now < RECENT;
+    return isJoiningWorker && cluster.kube.now() - clusterFacts.now < MAX_FACTS_AGE;
 }
 
 function watchOthers({ held }: Operation): TransitionWatch {
@@ -136,12 +146,12 @@ async function findProblems(
     watch: TransitionWatch,
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
-    const { facts, moving } = await look(operation, exempt, watch, deadline);
+    const { facts, moving } = await readWithExemptions(operation, exempt, watch, deadline);
     return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(moving, facts) : moving);
 }
 
 /** Reads the cluster, and exempts the nodes that this operation or concurrent ones are changing. */
-async function look(
+async function readWithExemptions(
     { cluster, held, inputs, kind, departures }: Operation,
     exempt: Exempt,
     watch: TransitionWatch,

@@ -31,7 +31,10 @@ export const checkFlags = onlyIf(
     }),
 );
 
-/** A binary of the version that the join installs, if its host or the helper has one. */
+/**
+ * Finds a k0s binary of the version that the joining node will run, on that node's host or on the helper (the existing
+ * controller through which the cluster is accessed).
+ */
 export function binaryOfJoin({
     inputs,
     target,

@@ -29,9 +29,10 @@ interface Path {
 const LOGIN_TIMEOUT = 20_000;
 
 /**
- * Tests every network path that the new node needs, on the addresses that it will use (safety.md 16). Joining a controller whose peer
- * port is blocked can cost quorum immediately, and k0s does not check for that (k0s#7628). Those `controllers` that are members test
- * the inbound paths; an unreachable one is skipped with a warning.
+ * Tests every network path that the new node needs, on the addresses that it will use (safety.md 16). Joining a
+ * controller whose peer port is blocked can cost quorum immediately, and k0s does not check for that (k0s#7628).
+ * Inbound paths are tested from each of `controllers` that is an etcd member. An unreachable controller is skipped with
+ * a warning.
  */
 export const checkReachability = stage(
     "checking reachability",
@@ -67,7 +68,10 @@ export const checkReachability = stage(
     },
 );
 
-/** A hook that fails the load balancer's health check stays in effect if its run is killed. */
+/**
+ * A firewall is not the only cause of a closed port. A user's `beforeStop` hook may block it to take a controller out
+ * of the load balancer, and the block remains if that Pulumi run was killed.
+ */
 function adviceOnClosed({ inputs, clusterFacts }: HostOperation, closed: readonly Path[]): string {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
     const hosts = closed.filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to)).map(({ to }) => to);
@@ -85,7 +89,10 @@ function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation)
     );
 }
 
-/** A cloud's load balancer takes minutes to register a target. */
+/**
+ * Retries until all paths are open or the deadline passes, because a cloud load balancer takes minutes to register a
+ * target.
+ */
 function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
     const look = async (): Promise<Look<string[]>> => {
         const closed = await closedAmong(paths, Deadline.after(PROBE_TIMEOUT));
@@ -95,7 +102,7 @@ function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<
     return waitFor({ stage: "checking reachability", deadline, look, interval: 2000 });
 }
 
-/** A listed controller may be powered off or not yet a member, in which case its firewall is irrelevant. */
+/** Returns the controllers that are reachable etcd members. The others' firewalls are irrelevant to the join. */
 async function membersAmong(
     { cluster, clusterFacts, inputs, log }: HostOperation,
     controllers: readonly HostView[],
@@ -117,7 +124,7 @@ async function membersAmong(
     return (await Promise.all(asked)).flat();
 }
 
-/** One clause for each path that is closed. */
+/** Tests the paths, and returns a message for each closed path. */
 export async function closedAmong(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
     const tried = paths.map(async ({ from, to, port, listens }) => {
         const answer = await from.reach(to, port, deadline.within(PROBE_TIMEOUT));
@@ -132,7 +139,10 @@ export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> 
     readonly target: HostView;
 }
 
-/** The paths of a join to a first controller that does not run yet. A load balancer is left out: it has no backend so far. */
+/**
+ * The network paths between `node` and the first controller of a cluster that is not bootstrapped yet. Omits the load
+ * balancer, which has no backend so far.
+ */
 export function pathsToFirst(node: Endpoint, first: Endpoint): Path[] {
     const { k0sConfig: config } = first.inputs;
     const [address, apiPort] = [first.peerAddress, apiPortOf(config)];
@@ -144,7 +154,7 @@ export function pathsToFirst(node: Endpoint, first: Endpoint): Path[] {
         .map((path) => ({ ...path, listens: false }));
 }
 
-/** What determines the paths of a join. */
+/** The joining node and the cluster settings that determine which network paths it needs. */
 interface Join extends Endpoint {
     readonly cluster: {
         readonly config: unknown;
@@ -158,7 +168,8 @@ function controllerPaths(operation: Join, controllers: readonly HostView[]): Pat
     const { target, peerAddress, cluster, clusterFacts } = operation;
     const inward = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
-    // The token's server. A load balancer in front of the API may not forward the join port.
+    // The server address in the k0s join token. It is tested too, because a load balancer may not forward the join
+    // port.
     const join = joinServerOf(cluster.config, cluster.helperFacts.address);
     const isPeer = join.port === joinPortOf(cluster.config) && shareAddress(peers, [join.host]);
     return [

@@ -15,7 +15,7 @@ export const checkVersions = stage("comparing versions", CHECK_SECONDS, (operati
     compareVersions(operation, false),
 );
 
-/** The same check for all other operations, including repairs. It logs nothing unless it refuses. */
+/** Like `checkVersions`, but logs no progress. Used by all other operations, including repairs. */
 export async function refuseWhileVersionsMove(operation: Operation): Promise<void> {
     await compareVersions(operation, false);
 }

@@ -1,4 +1,8 @@
-/** The external address must keep working while a controller leaves or stops (safety.md 37). */
+/**
+ * Checks that `spec.api.externalAddress`, usually a load balancer, keeps working while a controller is removed or
+ * stopped (safety.md 37). A `Coverage` states which controllers the address leads to; `FINDINGS` describes the
+ * problematic values.
+ */
 import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { stopIfCancelled } from "../../basics/cancel-scope";
@@ -34,7 +38,10 @@ const WARM_UP: Record<Reason, Partial<Record<Coverage, number>>> = {
 };
 /** How long a balancer may take to fail over. */
 const FAILOVER_SECONDS = 60;
-/** A balancer that hashes the source address shows each host only one of its targets. */
+/**
+ * How many workers also probe the address. A load balancer that hashes the source address always sends one host to the
+ * same target.
+ */
 const WORKER_SOURCES = 3;
 
 const FINDINGS: Record<Exclude<Coverage, "covered" | "elsewhere">, string> = {
@@ -57,7 +64,10 @@ const FAILOVER_AHEAD =
 
 type Controller = Operation & Partial<Pick<HostOperation, "target" | "hostFacts">>;
 
-/** The member of a healthy controller in a cluster with an external address. A dead controller can always leave. */
+/**
+ * Returns this controller's etcd member if it is healthy and the cluster has an external address. Otherwise the address
+ * needs no check: removing a dead controller cannot break it.
+ */
 export function balancedMember({ kind, cluster, clusterFacts, peerAddress }: Controller): Member | undefined {
     const own = kind === "controller" ? memberAt(clusterFacts.members, peerAddress) : undefined;
     return own?.health === "healthy" && externalServerOf(cluster.config) !== undefined ? own : undefined;
@@ -96,11 +106,11 @@ async function checkStop(operation: Controller, alone: Departure, deadline: Dead
     operation.log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}${effect}`);
 }
 
-/** `alone`: the departure as if all other controllers stayed. */
+/** `alone` lists all other controllers as staying, even those that this Pulumi run also removes. */
 async function checkRemoval(operation: Controller, alone: Departure, deadline: Deadline): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
-    // A node whose machine is being replaced is removed before the program declares any controller, which must not
-    // count as a destroy.
+    // A node that will rejoin on a new machine is removed before the Pulumi program has declared any controller. That
+    // resembles `pulumi destroy`, but must not skip the check.
     if (handover?.rejoins === undefined && isClusterEnding(clusterFacts, inputs, departures())) {
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
         if ((await sampleCoverage(operation, alone)) === "sole")
@@ -114,7 +124,7 @@ async function checkRemoval(operation: Controller, alone: Departure, deadline: D
     const coverage = await untilCovered(operation, { ...alone, staying, spreads }, "removal", deadline);
     if (coverage === "departing" || coverage === "dead") throw refusal(operation, FINDINGS[coverage]);
     if (coverage === "partial" || coverage === "unknown") log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}`);
-    // The standby may be due for removal too, in which case its own delete repeats this test.
+    // Failover to any other controller suffices. If that controller is removed too, its own removal repeats this test.
     return coverage === "sole" ? requireFailover(operation, alone) : undefined;
 }
 
@@ -186,7 +196,10 @@ async function sampleCoverage(operation: Controller, departure: Departure): Prom
     return coverage(await sample(operation, (samples) => coverage(samples) === "covered"));
 }
 
-/** Connects to the external address from the helper, this controller and some workers, until the result `suffices`. */
+/**
+ * Connects to the external address from an existing controller, this controller and some workers, until `suffices`
+ * returns true.
+ */
 export function sample(
     { cluster, clusterFacts, target, hostOf }: Controller,
     suffices: (samples: readonly AddressSample[]) => boolean,

@@ -8,7 +8,10 @@ import type { ControlPlaneAccess } from "../../model/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT } from "./check-reachability";
 
-/** Only warns: a node joins and runs pods without konnectivity, so this must not block an urgent replacement. */
+/**
+ * Warns if konnectivity, the tunnel from the API servers to the nodes, may not work. A node joins and runs pods without
+ * it, so a problem must not block an urgent replacement.
+ */
 export async function checkKonnectivity(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts } = operation;
     const clusterWide = await readClusterWide(operation);
@@ -33,9 +36,12 @@ async function closedPaths(operation: HostOperation, { konnectivity }: ControlPl
     if (konnectivity === undefined) return [];
     const { kind, target, peerAddress, cluster, clusterFacts } = operation;
     const { host, port, nodeLocal } = konnectivity;
-    // An agent's server listens already; a joining controller does not, so a refused connection proves that path.
+    // The konnectivity server already listens. A joining controller does not yet, so there a refused connection counts
+    // as reachable.
     const outbound = runsWorkloads(operation) ? [{ from: target, to: host, listens: true }] : [];
-    // Without node-local load balancing, a firewall may admit only the external load balancer. The helper stands for the agents if it has a Node.
+    // Agents connect directly to a controller only with node-local load balancing; otherwise a firewall may admit only
+    // the external load balancer. The path is tested from an existing controller (`helper`), if it has a Node and so
+    // runs an agent.
     const isDialled =
         kind === "controller" &&
         nodeLocal &&

@@ -44,7 +44,10 @@ export async function followRename(machine: Machine & Pick<HostOperation, "mayRe
     });
 }
 
-/** The inputs for installing the service. If the host has been renamed after all checks, the Node keeps the name that was planned. */
+/**
+ * Returns the inputs for installing the k0s service. If the host was renamed since the checks, they pin the Node name
+ * that was checked.
+ */
 export async function withSettledName(operation: Installation): Promise<NodeInputs> {
     const { inputs, hostFacts, nodeName, log } = operation;
     const host = await probeOf(operation);

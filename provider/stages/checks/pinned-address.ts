@@ -3,7 +3,10 @@ import type { ClusterConnection } from "../../cluster/controller";
 import { daemonSetsNaming, pinnedAddressWarning, settingsNaming } from "../../decide/state/pinned-address";
 import type { Operation } from "../operation";
 
-/** Undefined unless the cluster's configuration uses the address of a controller that is about to leave. */
+/**
+ * Returns a warning if the k0s configuration or a system DaemonSet hard-codes the address of a controller that is about
+ * to be removed.
+ */
 export async function findPinnedAddress(
     { config, kube }: Pick<ClusterConnection, "config" | "kube">,
     host: string,
@@ -20,7 +23,7 @@ export async function findPinnedAddress(
     ]);
 }
 
-/** Only warns, because the controller may be dead, or its successor may take the address. */
+/** Only warns, because the controller may be dead, or its replacement may take over the address. */
 export async function warnOfPinnedAddress({ cluster, inputs, peerAddress, log }: Operation): Promise<void> {
     const warning = await findPinnedAddress(cluster, inputs.host, peerAddress);
     if (warning !== undefined) log.warn(warning);

@@ -7,13 +7,19 @@ import type { Installation, Machine } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
-/** A host that is about to join, as far as that can be checked without its cluster. */
+/**
+ * The input of the preflight checks. `cluster.kube` is optional, so that a host can be checked before its cluster
+ * exists.
+ */
 export interface Candidate extends Installation {
     readonly cluster: Installation["cluster"] & {
         readonly helperFacts: { readonly k0sVersion: string };
         readonly kube?: Kube;
     };
-    /** Without `cluster.kube`: when the host was probed, by the clock of the future API server. */
+    /**
+     * For the clock skew check if there is no API server yet: when the host probe started and ended, by the future API
+     * server's clock.
+     */
     readonly look?: ClockLook;
 }
 
@@ -40,7 +46,10 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
     }
 });
 
-/** Reads the host's clock again, because after a wait for a booting host, the plan's host and cluster facts may be minutes apart. */
+/**
+ * Reads the host's clock between two readings of the API server's clock, to measure skew. The readings from planning
+ * are unusable: after a wait for a booting host, they may be minutes apart.
+ */
 export async function lookAtClock(
     { hostFacts, inputs, target }: Machine,
     kube: Kube,

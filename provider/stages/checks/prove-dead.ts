@@ -23,7 +23,7 @@ export async function proveDead(
     if (ports.includes("open")) throw notDead(inputs.host, `${helper.address} can still connect to its etcd peer port`);
 }
 
-/** The part of the proof that needs no waiting: it is repeated immediately before the member is removed. */
+/** The part of `proveDead` that opens no connection. It is repeated immediately before the etcd member is removed. */
 export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: KnownNode, facts: ClusterFacts): void {
     const { life, why } = livenessOf(identity, facts);
     if (life !== "dead") throw notDead(inputs.host, why);

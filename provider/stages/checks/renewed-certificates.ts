@@ -3,7 +3,10 @@ import { unrenewedWarning } from "../../decide/state/certificates";
 import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 
-/** Only warns, because `restartTriggers` has other uses than renewing certificates. */
+/**
+ * Warns if a controller's restart did not renew its certificates. That is no error, because `restartTriggers` has other
+ * uses too.
+ */
 export async function warnUnlessRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
     if (kind !== "controller" || hostFacts.certificates === undefined) return;
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };

@@ -1,4 +1,7 @@
-/** After a controller restarts, the external address must work as well as it did before (safety.md 37). */
+/**
+ * After a controller restarts, `spec.api.externalAddress` must work as well as before (safety.md 37). A controller is
+ * "in rotation" while the load balancer routes connections to it.
+ */
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type Look, waitFor } from "../../basics/deadline";
 import { hasResponse, isInRotation, respondersIn } from "../../decide/state/external-address";
@@ -47,7 +50,7 @@ export const waitForRotation = onlyIf(
 
 async function probeRotation(operation: HostOperation): Promise<Look<string>> {
     const { clusterFacts, peerAddress } = operation;
-    // Treat the member as healthy, because the facts may have been read before it recovered.
+    // Treat the member as healthy, because `clusterFacts` may have been read before the member recovered.
     const members = clusterFacts.members
         .filter(({ peerHosts }) => shareAddress(peerHosts, [peerAddress]))
         .map((own): Member => ({ ...own, health: "healthy" }));

@@ -28,12 +28,18 @@ function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOp
     return binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperFacts.k0sVersion);
 }
 
-/** True if the join would fetch k0s from a source that has not been proven yet. */
+/**
+ * True if the join must fetch k0s from an untested source: the binary is not on the host, and cannot be copied from an
+ * existing controller.
+ */
 export function needsTransfer(operation: HostOperation): boolean {
     return operation.prefetched === undefined && lacksBinary(operation) && !canCopyFromHelper(operation);
 }
 
-/** Only a complete transfer proves a URL or a checksum. The copy is deleted again, because the reset would delete it too. */
+/**
+ * Fetches k0s to the host as a test, because only a complete transfer validates a URL or a checksum. The copy is not
+ * kept, because the host reset that follows would delete it anyway.
+ */
 export const tryBinarySource = stage(
     "verifying the k0s source",
     ({ timeouts }) => timeouts.binary,
@@ -59,9 +65,9 @@ function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: Host
 }
 
 /**
- * Verifies that the artifact exists and has a binary for the host (MKE 4 "Add nodes", "Registry verification"). The check runs
- * locally, because this process fetches it. The host fetches a `downloadUrl` itself, so only its connection is tested. A failure is
- * merely logged, because the host may use a proxy.
+ * Verifies that `k0s.ociArtifact` exists and has a binary for the host (MKE 4 "Add nodes", "Registry verification").
+ * That check runs locally, because this process fetches the artifact. For `k0s.downloadUrl`, which the host fetches
+ * itself, only the host's connection is tested, and a failure is merely logged, because the host may use a proxy.
  */
 export const verifySource = onlyIf(
     needsSource,

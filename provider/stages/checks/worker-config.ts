@@ -29,14 +29,17 @@ const versionOf = ({ inputs, clusterFacts }: HostOperation): string =>
 const isBehind = (operation: HostOperation): boolean =>
     minorsBehind(versionOf(operation), operation.clusterFacts.helper.k0sVersion) > 0;
 
-/** The default profile of the controllers' own version always exists. */
+/** False if the worker profile needs no check: the default profile of the controllers' k0s version always exists. */
 function mayLackProfile(operation: HostOperation): boolean {
     const { inputs, hostFacts } = operation;
     const isSpecial = namesIn(inputs.installFlags).includes("--profile") || hostFacts.cgroupVersion === 1;
     return runsWorkloads(operation) && (isSpecial || isBehind(operation));
 }
 
-/** Refuses a join whose kubelet would never start with the cluster's worker ConfigMap for its profile and minor version. */
+/**
+ * k0s publishes kubelet settings in one ConfigMap per worker profile and minor version. Refuses a join if the node's
+ * ConfigMap is missing, or would keep its kubelet from starting.
+ */
 export const checkWorkerProfile = onlyIf(
     mayLackProfile,
     stage(CHECKING, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
@@ -62,7 +65,7 @@ async function profileProblems(operation: HostOperation, deadline: Deadline): Pr
     const profile = profileIn(installFlags);
     const name = `ConfigMap kube-system/${workerConfigName(profile, version)}`;
     const useCurrent = `set \`k0s.version\` to ${controllers}`;
-    const config = await published(operation, profile, deadline.within(PUBLISH_MS));
+    const config = await waitForProfile(operation, profile, deadline.within(PUBLISH_MS));
     if (config === undefined) {
         const fix = isBehind(operation)
             ? `only controllers of the same minor version create it, so ${useCurrent}`
@@ -83,7 +86,7 @@ async function profileProblems(operation: HostOperation, deadline: Deadline): Pr
     ];
 }
 
-async function published(
+async function waitForProfile(
     operation: HostOperation,
     profile: string,
     deadline: Deadline,

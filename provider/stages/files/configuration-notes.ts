@@ -8,8 +8,8 @@ import { commandDeadline } from "../timing";
 import type { HostOperation } from "../operation";
 
 /**
- * Refuses a join if the helper controller's k0s.yaml is missing. It is the source of shared settings, such as service
- * addresses and encryption.
+ * Refuses a join if k0s.yaml is missing on the helper: the existing controller from which the new one copies shared
+ * settings, such as service addresses and encryption.
  */
 export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOperation, stage: string): void {
     const { lostConfig, helper } = cluster;

@@ -9,21 +9,23 @@ const PID_FILE = "/run/k0s/containerd.pid";
 const RESTART_TIMEOUT = 15_000;
 
 /**
- * Waits for the restart that follows a changed drop-in, so that the health check's pod is started by the new
- * containerd.
+ * k0s restarts containerd when a drop-in changes. Waits for that restart, so that the following health check tests the
+ * new containerd.
  */
 export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {
     const readPid = async (): Promise<string | undefined> => (await target.readFile(PID_FILE, deadline))?.toString();
     const before = await readPid();
     if (before === undefined) return nothingToDo("k0s runs no containerd");
-    const patience = deadline.within(RESTART_TIMEOUT);
+    const restartDeadline = deadline.within(RESTART_TIMEOUT);
     return waitFor<Outcome>({
         stage: STAGE,
         host: target.address,
         deadline,
         look: async () => {
             if ((await readPid()) !== before) return { done: "restarted" };
-            return patience.expired ? { done: nothingToDo("no restart is pending") } : { seen: "it has not restarted" };
+            return restartDeadline.expired
+                ? { done: nothingToDo("no restart is pending") }
+                : { seen: "it has not restarted" };
         },
     });
 });

@@ -5,7 +5,7 @@ import { RefusedError } from "../../basics/errors";
 import type { HostOperation, Machine } from "../operation";
 import { notePut, putOn } from "../record-operation";
 
-/** The state of one path on the helper controller and on the target host. */
+/** The state of one path on the helper (the existing controller that files are copied from) and on the target host. */
 export interface BothSides {
     readonly helper: FileFacts;
     readonly target: FileFacts;
@@ -73,7 +73,7 @@ export function missingDirectories(
     });
 }
 
-/** True if the host's marker file records that pulumi-mke created this file. */
+/** True if pulumi-mke created this file, according to its state file on the host. */
 export function isOurs(operation: Machine, path: string): boolean {
     return putOn(operation)?.files.includes(path) === true;
 }

@@ -28,8 +28,9 @@ const CONTROL_PLANE = /^spec\.(api|storage|controllerManager|scheduler)\./;
 const RESTORE = "Add them to `files`, create them on this host, or override these settings in `k0sConfig`";
 
 /**
- * Refuses if the new k0s.yaml, or else the host's, names a missing file. A running controller receives no files from its helper.
- * `pending`: the files that the update has yet to write.
+ * Refuses if k0s.yaml refers to a file that the host lacks; only a join copies such files from another controller.
+ * `config`: the new k0s.yaml, or undefined to check the current one. `pending`: files that the update will write, which
+ * count as present.
  */
 export async function requireFiles(
     operation: HostOperation,
@@ -67,12 +68,15 @@ export async function requireUnused(
     );
 }
 
-/** For a refresh. This is not drift, because no update can repair it. */
+/**
+ * The warning for `pulumi refresh` if k0s.yaml refers to missing files. They are not reported as drift, because no
+ * update can restore them.
+ */
 export async function missingFilesWarning(
     node: Configured & Pick<HostOperation, "cluster" | "inputs">,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    // Most clusters name no files, and their refresh needs only one command per host.
+    // Most configurations refer to no files. Returning early keeps their refresh at one SSH command per host.
     if (referencesIn([node.cluster.config, node.inputs.k0sConfig]).length === 0) return undefined;
     const missing = await missingFiles(node, undefined, deadline, {});
     if (missing.length === 0) return undefined;

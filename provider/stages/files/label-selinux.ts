@@ -29,7 +29,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
     if (conflicts.length > 0) throw refused(operation, conflicts, present);
     const add = wanted.filter(({ pattern }) => !present.has(pattern));
     await notePut(operation, { selinux: add.map(({ pattern }) => pattern) }, deadline);
-    show(operation, await target.material.labelSelinux({ add, relabel: selinuxPaths(paths) }, deadline));
+    logRestorecon(operation, await target.material.labelSelinux({ add, relabel: selinuxPaths(paths) }, deadline));
     return `${hostFacts.selinux}, ${counted(add.length, "rule")} added`;
 });
 
@@ -38,7 +38,10 @@ export const relabelSelinux = onlyIf(
     canLabel,
     stage("labelling k0s binaries", LABEL_SECONDS, async (operation: Machine, deadline: Deadline) => {
         const { target } = operation;
-        show(operation, await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline));
+        logRestorecon(
+            operation,
+            await target.material.labelSelinux({ relabel: selinuxPaths(pathsOf(operation)) }, deadline),
+        );
     }),
 );
 
@@ -50,7 +53,7 @@ export async function unlabelSelinux(machine: Machine, deadline: Deadline): Prom
     const present = (await material.selinuxRules(deadline)).map(({ pattern }) => pattern);
     const gone = ours.filter((pattern) => present.includes(pattern));
     if (gone.length === 0) return;
-    show(machine, await material.labelSelinux({ delete: gone, relabel: ["/etc/cni", "/opt/cni"] }, deadline));
+    logRestorecon(machine, await material.labelSelinux({ delete: gone, relabel: ["/etc/cni", "/opt/cni"] }, deadline));
 }
 
 function canLabel({ hostFacts }: Machine): boolean {
@@ -77,8 +80,9 @@ function refused(
     });
 }
 
-function show({ log }: Pick<Machine, "log">, said: string): void {
-    said.split("\n")
+function logRestorecon({ log }: Pick<Machine, "log">, output: string): void {
+    output
+        .split("\n")
         .filter((line) => line !== "")
         .slice(-5)
         .forEach((line) => log.line(`  restorecon: ${line}`));

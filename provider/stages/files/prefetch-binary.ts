@@ -14,7 +14,10 @@ export function prefetchPath({ k0s }: Machine["inputs"]): string {
     return posix.join(posix.dirname(k0s.installPath), NAME);
 }
 
-/** Copies k0s to a temporary file on the host and returns its path. After a failure, the join copies it again and reports why. */
+/**
+ * Copies k0s to a temporary file on the host ahead of the join, and returns its path. Returns undefined if the copy
+ * fails: the join then tries again and reports any error.
+ */
 export const prefetchBinary = stage(
     "copying k0s in advance",
     ({ timeouts }) => timeouts.binary,

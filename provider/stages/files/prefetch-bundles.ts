@@ -15,15 +15,16 @@ const STAGE = "copying image bundles in advance";
 
 type Receiver = Pick<Machine, "inputs" | "log" | "target" | "hostFacts">;
 
-/** What has been put on the host, innermost directories first. */
+/** The paths that the prefetch has created on the host. Directories are listed innermost first. */
 export interface PrefetchedPaths {
     readonly files: string[];
     readonly directories: string[];
 }
 
 /**
- * Copies the missing bundles to where k0s ignores them, and lists in `made` what it creates. `putFiles` verifies them and moves them
- * into place. After a failure, it copies them again and reports why.
+ * Copies missing airgap image bundles ahead of the join, to a directory that k0s ignores, and adds the created paths to
+ * `made`. `putFiles` later verifies the bundles and moves them into place. A failure here is only logged, because
+ * `putFiles` then uploads them itself.
  */
 export const prefetchBundles = stage(
     STAGE,
@@ -63,7 +64,7 @@ async function copyMissing(receiver: Receiver, made: PrefetchedPaths, deadline: 
     return counted(missing.length, "bundle");
 }
 
-/** Zero for a file that cannot be read. Reading it reports the cause. */
+/** Returns zero for an unreadable file. The upload that follows reports the error. */
 function sizeOf(source: string): number {
     try {
         return statSync(source).size;

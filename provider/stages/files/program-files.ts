@@ -29,7 +29,10 @@ interface WantedFile extends OwnedPath {
 /** The changes that make the host match the `files` input. */
 interface FilesPlan {
     readonly write: readonly (WantedFile & { readonly isNew: boolean })[];
-    /** Managed files whose content is already correct. `noted`: the file's entry in the host's marker. */
+    /**
+     * Managed files whose content is already correct. `noted`: the file's checksum, size and modification time, as
+     * recorded in the marker (pulumi-mke's state file on the host).
+     */
     readonly keep: readonly (OwnedPath & { readonly noted: string })[];
     /** Directories to create, parents first. */
     readonly directories: readonly string[];
@@ -112,16 +115,20 @@ export function obsoleteFiles(operation: Installation, before: NodeInputs["files
     return [...named].filter((path) => !(path in operation.inputs.files) && isOurs(operation, path));
 }
 
-/** The image bundles among the paths, while the node's upgrade is pending. Without its file, an image may be garbage collected. */
+/**
+ * Returns the image bundles among `paths` if the node still awaits its upgrade. They must stay until then, because an
+ * image whose bundle is deleted may be garbage collected.
+ */
 async function bundlesInUse(operation: Installation, paths: readonly string[], deadline: Deadline): Promise<string[]> {
     const { inputs, hostFacts, kind, target } = operation;
     const bundles = paths.filter((path) => isBundle(path, inputs));
     const binary = hostFacts.units[kind]?.args[0];
     if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
     const to = inputs.k0s.version;
-    // `withJoinVersion` removes a worker's target while the controllers are a minor version older.
+    // The upgrade may still be pending: `withJoinVersion` unsets a worker's `k0s.version` while the controllers are a
+    // minor version older.
     if (to === undefined) return bundles;
-    // The host's facts may predate the upgrade.
+    // Query the binary, because `hostFacts` may have been read before the upgrade.
     return isOlder((await target.k0sVersion(binary, deadline)) ?? to, to) ? bundles : [];
 }
 
@@ -138,7 +145,7 @@ async function keepPreviousBundle(operation: Installation, path: string, deadlin
 }
 
 /** Reuses the host probe's checksums of managed files, because a file may be several GB. */
-async function planFiles(operation: Installation, doing: string, deadline: Deadline): Promise<FilesPlan> {
+async function planFiles(operation: Installation, stageName: string, deadline: Deadline): Promise<FilesPlan> {
     const { inputs, hostFacts, target } = operation;
     const wanted = await Promise.all(Object.entries(inputs.files).map(([path, file]) => wantedFile(path, file)));
     const noted = filesNoted(operation);
@@ -146,22 +153,22 @@ async function planFiles(operation: Installation, doing: string, deadline: Deadl
     const others = wanted.filter((file) => !isKnown(file));
     const paths = [...new Set(others.flatMap(({ path }) => [...directoriesAbove(path), path]))];
     const seen = new Map((await target.material.describe(paths, deadline)).map((facts) => [facts.path, facts]));
-    const isThere = ({ path, sum }: WantedFile): boolean => seen.get(path)?.sha256 === sum;
+    const hasWantedContent = ({ path, sum }: WantedFile): boolean => seen.get(path)?.sha256 === sum;
     refuseUnmanagedFiles(
         operation,
-        doing,
-        others.filter((file) => !isThere(file) && !mayWrite(operation, seen.get(file.path))),
+        stageName,
+        others.filter((file) => !hasWantedContent(file) && !mayWrite(operation, seen.get(file.path))),
     );
     const write = others
-        .filter((file) => !isThere(file))
+        .filter((file) => !hasWantedContent(file))
         .map((file) => ({ ...file, isNew: seen.get(file.path)?.kind === "absent" }));
     const keep = [
         ...wanted.filter(isKnown).map((file) => ({ ...file, noted: noted[file.path] ?? "" })),
         ...others
-            .filter((file) => isThere(file) && isOurs(operation, file.path))
+            .filter((file) => hasWantedContent(file) && isOurs(operation, file.path))
             .map((file) => ({ ...file, noted: `${file.sum} ${seen.get(file.path)?.written ?? "0 0"}` })),
     ];
-    await refuseUnknownOwners(operation, [...write, ...keep], doing, deadline);
+    await refuseUnknownOwners(operation, [...write, ...keep], stageName, deadline);
     const directories = paths.filter((path) => seen.get(path)?.kind === "absent" && !(path in inputs.files));
     return { write, keep, directories };
 }
@@ -178,14 +185,22 @@ async function sumOfSource(path: string, { source = "" }: HostFile): Promise<str
     }
 }
 
-function mayWrite(operation: Installation, there: FileFacts | undefined): boolean {
-    return there === undefined || there.kind === "absent" || (there.kind === "file" && isOurs(operation, there.path));
+function mayWrite(operation: Installation, existing: FileFacts | undefined): boolean {
+    return (
+        existing === undefined ||
+        existing.kind === "absent" ||
+        (existing.kind === "file" && isOurs(operation, existing.path))
+    );
 }
 
-function refuseUnmanagedFiles({ target, begunBefore }: Installation, doing: string, files: readonly OwnedPath[]): void {
+function refuseUnmanagedFiles(
+    { target, begunBefore }: Installation,
+    stageName: string,
+    files: readonly OwnedPath[],
+): void {
     if (files.length === 0) return;
     throw new RefusedError({
-        stage: doing,
+        stage: stageName,
         host: target.address,
         what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
         advice: [
@@ -197,7 +212,10 @@ function refuseUnmanagedFiles({ target, begunBefore }: Installation, doing: stri
 
 type FileToWrite = FilesPlan["write"][number];
 
-/** Returns the file's size and modification time. */
+/**
+ * Writes the file, using an image bundle's prefetched copy if that is intact. Returns the file's size and modification
+ * time.
+ */
 async function put(operation: Installation, wanted: FileToWrite, deadline: Deadline): Promise<string> {
     const { inputs, target } = operation;
     if (!isBundle(wanted.path, inputs)) return upload(operation, wanted, deadline);
@@ -220,10 +238,10 @@ function upload(
     { file, sum: sha256, isNew, ...path }: FileToWrite,
     deadline: Deadline,
 ): Promise<string> {
-    const heard = deadline.withListener((seen) => deadline.tell(`${path.path}: ${seen}`));
+    const reportingDeadline = deadline.withListener((seen) => deadline.tell(`${path.path}: ${seen}`));
     const destination = { ...ownedNow(operation, path), isNew };
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
-        operation.target.putFile(destination, content, { size, sha256 }, heard);
+        operation.target.putFile(destination, content, { size, sha256 }, reportingDeadline);
     const bytes = Buffer.from(file.content ?? "");
     return file.source === undefined
         ? send({ size: bytes.length, content: Readable.from([bytes]) })

@@ -34,11 +34,11 @@ export async function fileReferences(
         if (source !== undefined) return readShared(source, "reading `files`", (file) => text(file.content));
         return content ?? (await host.readFile(path, deadline))?.toString("utf8") ?? "";
     };
-    const looked = new Set<string>();
+    const visited = new Set<string>();
     let next = referencesIn(config).filter(({ use }) => use !== "output");
     while (next.length > 0) {
-        const fresh = next.filter(({ path }) => !looked.has(path) && !isMadeByK0s(path, dataDir));
-        fresh.forEach(({ path }) => looked.add(path));
+        const fresh = next.filter(({ path }) => !visited.has(path) && !isMadeByK0s(path, dataDir));
+        fresh.forEach(({ path }) => visited.add(path));
         const paths = fresh.map(({ path }) => path);
         const found = paths.length === 0 ? [] : await host.material.describe(paths, deadline);
         const files = found.filter(({ kind, path }) => kind === "file" || path in pending).map(({ path }) => path);

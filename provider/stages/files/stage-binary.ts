@@ -23,9 +23,9 @@ const UPGRADE_CONTROLLERS_FIRST =
 export const PARALLEL_COPIES = 10;
 
 /**
- * Installs the k0s binary, unless the host already has the wanted version (default: the helper controller's). Uses the
- * first available source: `localPath`, `downloadUrl`, `ociArtifact`, or a copy from the helper. The last two are
- * streamed through this process.
+ * Installs the k0s binary, unless the host already has the wanted version. The default version is that of the helper:
+ * the existing controller through which the node joins. Uses the first available source: `localPath`, `downloadUrl`,
+ * `ociArtifact`, or a copy from the helper. The last two are streamed through this process.
  */
 export const stageBinary = milestone(
     STAGE,
@@ -43,7 +43,10 @@ export const stageBinary = milestone(
     },
 );
 
-/** Writes the binary for a join. With `upgrade`, the official release is the fallback if the helper's binary does not fit. */
+/**
+ * Writes the binary for a join. If the `upgrade` input is set and the helper has another version or architecture, the
+ * default source is the official k0s release.
+ */
 export function putJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
     const { inputs, hostFacts } = operation;
     const source = helperBinary(operation);
@@ -52,7 +55,8 @@ export function putJoinBinary(operation: HostOperation, path: string, deadline: 
     return putBinary(operation, path, deadline, () => {
         if (fits || inputs.upgrade === undefined) return copyFrom(source, operation, path, deadline);
         return downloadRelease(operation, version, path, deadline).catch((error: unknown) => {
-            // `withJoinVersion` has removed the program's source, which holds a version that this worker cannot run yet.
+            // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
+            // the controllers. The usual advice, to specify a source, would not help.
             if (!(error instanceof CommandError) || inputs.k0s.version !== undefined) throw error;
             throw new CommandError({ ...error.details, advice: UPGRADE_CONTROLLERS_FIRST });
         });

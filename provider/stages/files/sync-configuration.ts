@@ -44,7 +44,10 @@ interface Findings {
 /** The context and accumulated findings of one scan of a configuration's files. */
 interface Survey {
     readonly operation: HostOperation;
-    /** Paths from this node's own `k0sConfig`. An existing file at such a path may differ from the helper's. */
+    /**
+     * Paths from this node's own `k0sConfig`. Such a file may differ from that on the helper (the existing controller
+     * that files are copied from).
+     */
     readonly ownConfigPaths: ReadonlySet<string>;
     readonly found: Findings;
     readonly deadline: Deadline;
@@ -65,15 +68,15 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
     const seen = new Map<string, BothSides>();
     let next = references;
     while (next.length > 0) {
-        const looked = await inspectBothHosts(
+        const inspected = await inspectBothHosts(
             operation,
             next.map(({ path }) => path),
             deadline,
         );
-        looked.forEach((sides, path) => seen.set(path, sides));
+        inspected.forEach((sides, path) => seen.set(path, sides));
         const inner: FileReference[] = [];
         for (const reference of next) {
-            const content = await judge(survey, reference, looked);
+            const content = await planReference(survey, reference, inspected);
             if (content !== undefined) inner.push(...filesNamedIn(reference.path, content.toString("utf8")));
         }
         next = inner.filter(
@@ -139,7 +142,7 @@ function needsNoCopy(path: string, { inputs }: Pick<HostOperation, "inputs">): b
 }
 
 /** Adds one path to the findings. Returns the file's future content, which may refer to further files. */
-async function judge(
+async function planReference(
     survey: Survey,
     reference: FileReference,
     seen: ReadonlyMap<string, BothSides>,
@@ -190,12 +193,12 @@ async function planFile(
     const { path } = reference;
     const content = await readOnHelper(operation, STAGE, path, deadline);
     const { mode, user, group } = helper;
-    const isThere = target.kind === "file" && target.sha256 === helper.sha256;
+    const isIdentical = target.kind === "file" && target.sha256 === helper.sha256;
     const isManaged = isOurs(operation, path);
-    if (target.kind === "file" && !isThere && !isManaged) found.different.push(reference);
-    else if (!isThere || isManaged) {
+    if (target.kind === "file" && !isIdentical && !isManaged) found.different.push(reference);
+    else if (!isIdentical || isManaged) {
         found.needed.push(path);
-        found.copy.push({ path, mode, user, group, content: isThere ? undefined : content });
+        found.copy.push({ path, mode, user, group, content: isIdentical ? undefined : content });
     }
     return content;
 }
@@ -232,7 +235,10 @@ function planOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: F
     }
 }
 
-/** Only root can create files in the data directory, and an API server that cannot open its audit log does not start. */
+/**
+ * Plans an empty file for a log that lies directly in the data directory. Only root can create files there, and an API
+ * server that cannot open its audit log does not start.
+ */
 function planEmptyLog({ operation, found }: Survey, path: string, { helper, target }: BothSides): void {
     if (directoryOf(path) !== operation.inputs.dataDir || helper.kind !== "file") return;
     const isMissing = target.kind === "absent";

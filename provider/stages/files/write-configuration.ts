@@ -10,7 +10,7 @@ import { COMMAND_SECONDS } from "../timing";
 const CONFIG_MODE = 0o600;
 
 /**
- * Writes a joining controller's k0s.yaml: that of the helper controller, with this node's addresses instead of the
+ * Writes a joining controller's k0s.yaml: a copy of an existing controller's, with this node's addresses instead of the
  * host-specific settings, merged with `k0sConfig`. `planConfiguration` has already handled the files that it refers to.
  */
 export const writeConfiguration = stage(

@@ -1,4 +1,7 @@
-/** What works on a node before its first change (safety.md 36). */
+/**
+ * Measures a node's baseline: its health check results before a change. Checks that passed then must pass afterwards
+ * (safety.md 36).
+ */
 import type { Annotations, Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
@@ -15,7 +18,10 @@ import { measureNetwork, readSystemFacts, reportedHealth } from "./measure";
 
 const STAGE = "measuring the node's health";
 
-/** The host's marker stores the baseline until the node passes its checks, so a retry never accepts damage from an earlier attempt. */
+/**
+ * Reuses the baseline in the marker (pulumi-mke's state file on the host), where it stays until the node passes its
+ * checks. If a retry measured again, it would accept an earlier attempt's damage as normal.
+ */
 export const takeBaseline = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
@@ -36,15 +42,17 @@ async function measure(operation: HostOperation, isUpgrade: boolean, deadline: D
     const { cluster, clusterFacts, hostFacts, nodeName } = operation;
     const node = runsWorkloads(operation) ? nodeNamed(clusterFacts.nodes, nodeName) : undefined;
     if (node === undefined) return {};
-    // Releases up to 0.6.1 recorded a turn without a baseline. What fails now may be that turn's damage.
-    const isLate = unfinishedWork(node).length > 0;
+    // Releases up to 0.6.1 stored no baseline. If they left an update unfinished, that update may have caused what
+    // fails now.
+    const wasInterrupted = unfinishedWork(node).length > 0;
     const facts = await readSystemFacts(cluster, node);
-    const failing = isLate && !isUpgrade ? [] : await excusedComponents(operation, facts, isUpgrade);
+    const failing = wasInterrupted && !isUpgrade ? [] : await excusedComponents(operation, facts, isUpgrade);
     const excused: NodeHealth = Object.fromEntries(failing.map((name) => [POD_CHECK + name, { status: "failing" }]));
-    // Without a running kubelet, the statuses are out of date. A stale pod CIDR is no excuse, because it is about to be repaired.
+    // Without a running kubelet, the statuses are out of date. Failures due to a stale pod CIDR are not recorded
+    // either: it is about to be repaired, so they must not be tolerated afterwards.
     if (!node.ready || hostFacts.status.state !== "answers" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
         return excused;
-    const network = isLate ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
+    const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
     return {
         ...excused,
         ...filterHealth(reportedHealth(facts), (_, { status }) => status === "ok"),
@@ -52,7 +60,10 @@ async function measure(operation: HostOperation, isUpgrade: boolean, deadline: D
     };
 }
 
-/** An upgrade's new system pods reach a node before its turn does, so they are excused only if they were failing when it began. */
+/**
+ * Returns the failing system components that need not recover after the change. In an upgrade, new system pods reach a
+ * node before the node itself is upgraded, so only components that failed before the cluster's upgrade began qualify.
+ */
 async function excusedComponents(
     { cluster: { kube }, clusterFacts, nodeName, kind }: HostOperation,
     { pods, daemonSets, now }: SystemFacts,
@@ -70,7 +81,10 @@ async function excusedComponents(
     return failing.filter((component) => earlier.includes(component));
 }
 
-/** The annotation to write before the first controller runs a new version. k0s then rolls its DaemonSets out to all nodes at once. */
+/**
+ * Returns the annotation that lists each Node's failing system components. It must be written before the first
+ * controller runs a new version, because k0s then rolls its DaemonSets out to all nodes at once.
+ */
 export async function upgradeBaseline(kube: Kube): Promise<Annotations> {
     const failing = failingByNode(await kube.system.podsByNode(), kube.now());
     return { [FAILING_ANNOTATION]: Object.keys(failing).length === 0 ? null : JSON.stringify(failing) };

@@ -6,7 +6,10 @@ import type { NodeHost, PodWait } from "../node/node-host";
 import { measureNetwork } from "./measure";
 import { isInService, MAX_WITNESSES, witnessFor } from "./traffic";
 
-/** True if established nodes cannot reach a probe pod of their own either. A node whose join is unfinished may share the fault. */
+/**
+ * True if existing nodes cannot reach a test pod on their own Node either. Nodes with an unfinished join are not
+ * tested, because they may have the same fault as the new node.
+ */
 export async function deniesByDefault(host: NodeHost, wait: PodWait): Promise<boolean> {
     const { cluster, clusterFacts, nodeName } = host;
     const established = clusterFacts.nodes.filter(

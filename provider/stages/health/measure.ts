@@ -40,7 +40,8 @@ export function measureNetwork(
             if (status === "failing" && !startDeadline.expired) return { seen: what };
             const { address } = probe;
             const traffic = await checkTraffic(observed, address);
-            // Another operation's probe of this Node deletes this pod along with its own.
+            // Check that the pod still exists: a concurrent operation that tests this Node deletes all its probe pods
+            // when it finishes.
             if (address !== undefined && Object.keys(failingIn(traffic)).length > 0) await probe.poll();
             return probe.address === address
                 ? { done: { ...health, ...traffic } }

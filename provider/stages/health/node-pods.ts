@@ -15,12 +15,12 @@ import { expectedOf, type NodeHost } from "../node/node-host";
 import { readSystemFacts, reportedHealth } from "./measure";
 
 /**
- * True if the turn itself may be why an add-on's pod fails. The pod may need another that the cordon keeps Pending, or `beforeUpgrade`
- * may have paused it until `afterUpgrade`.
+ * True if an add-on's pod may be unable to recover until the node's update ends. For example, it needs a pod that the
+ * cordon keeps Pending, or the `beforeUpgrade` hook has paused it until `afterUpgrade`.
  */
 export async function mayAwaitEndOfTurn(host: NodeHost, node: NodeObject): Promise<boolean> {
     if (unfinishedWork(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
-    // The pods without a Node.
+    // `podsOn("")` lists the unscheduled pods.
     return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.podsOn("")).length > 0;
 }
 
@@ -60,8 +60,9 @@ export async function readPods(host: NodeHost, node: NodeObject, deadline: Deadl
 }
 
 /**
- * Of the components that the API does not show, those that k0s's files on the hosts announce. A worker's Node proves its balancer,
- * whereas a controller's kubelet bypasses it. The DaemonSets can be missing only while the cluster has no other Node.
+ * Returns the system components that the API does not show yet, but that k0s will start according to its files on the
+ * hosts. The node-local load balancer is looked up only on controllers, whose kubelet bypasses it; a worker cannot
+ * register without it. DaemonSets are looked up only for the cluster's first Node, because later they already exist.
  */
 async function announcedComponents(
     { kind, target, cluster, clusterFacts, nodeName }: NodeHost,

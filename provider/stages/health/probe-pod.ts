@@ -16,7 +16,10 @@ const CREATION_TIMEOUT = 30_000;
 const RETRY_PAUSES = { interval: 2000, maxInterval: 15_000 };
 const ATTEMPT_ANNOTATION = "pulumi-mke/attempt";
 
-/** Deletes the pod afterwards, along with those of interrupted probes. */
+/**
+ * Calls `use` with a probe pod, a temporary pause pod on the Node. Afterwards deletes all probe pods there, including
+ * leftovers of interrupted runs.
+ */
 export async function withProbePod<T>(
     cluster: ClusterConnection,
     node: NodeObject,
@@ -40,7 +43,10 @@ export class ProbePod {
     private readonly firstPoll = performance.now();
     private rejection: NodeHealth | undefined;
 
-    /** A rejected pod is replaced. Otherwise it is annotated, because the kubelet syncs a pod as soon as it changes. */
+    /**
+     * Makes the kubelet try again: deletes a failed pod, for `poll` to recreate, or annotates a starting pod, which
+     * triggers an immediate sync.
+     */
     private readonly retry = throttled(RETRY_PAUSES, async () => {
         const { system } = this.cluster.kube;
         this.attempt += 1;
@@ -53,7 +59,9 @@ export class ProbePod {
         private readonly node: NodeObject,
     ) {}
 
-    /** Creates the pod if necessary, and returns the checks `admission` and `address` as they stand. */
+    /**
+     * Creates the pod if necessary. Reports whether the kubelet has admitted it, and whether it has an IP address yet.
+     */
     async poll(): Promise<NodeHealth> {
         const { kube, helperFacts } = this.cluster;
         const { name: nodeName, kubeletVersion = helperFacts.k0sVersion } = this.node;
@@ -83,7 +91,10 @@ export class ProbePod {
         for (const { name } of probes) await system.deletePod(name, 0);
     }
 
-    /** Returns why the API server refuses the pod. Policies, quotas and broken webhooks all end here, and none is the Node's fault. */
+    /**
+     * Creates the pod, or returns why the API server refused it. The cause, such as a policy, quota or broken webhook,
+     * is not the Node's fault.
+     */
     private async create(image: string): Promise<string | undefined> {
         try {
             await this.cluster.kube.system.createProbe(this.name, this.node.name, image);
@@ -100,7 +111,9 @@ export class ProbePod {
     }
 }
 
-/** A Node that runs its maximum of pods is not damaged. */
+/**
+ * Converts the kubelet's rejection into check results. `OutOfpods` is ignored, because a full Node is not unhealthy.
+ */
 function rejected(fault: PodFault): NodeHealth {
     if (fault.reason === "OutOfpods") return {};
     const what = `the kubelet rejected ${describeFault(fault)}`;

@@ -1,4 +1,7 @@
-/** A healthy node is erased only once a successor can do what it does (safety.md 31). */
+/**
+ * A healthy node is removed only once a successor, a new node that replaces it, passes the same health checks
+ * (safety.md 31).
+ */
 import { Deadline, type Look, waitFor } from "../../basics/deadline";
 import { RefusedError, TimeoutError, unchanged } from "../../basics/errors";
 import { optional } from "../../basics/optional";
@@ -25,17 +28,18 @@ import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
 const STAGE = "checking the new nodes";
 /** Milliseconds for which a result counts as fresh, so that a removal with nothing to drain starts only one probe pod. */
 const FRESH_FOR = 5000;
-/** Milliseconds to wait in the second check, while the old node is out of service. */
+/** Milliseconds to wait when the check is repeated, while the old node is out of service. */
 const RECHECK_TIMEOUT = 60_000;
 
-/** A probe deletes all probe pods of its Node, so the removals that share a successor take turns. */
+/** Serialises the network tests of each Node, because a finishing test deletes all test pods on that Node. */
 const probes = new Queues();
 
 type Leaving = Operation & Pick<Observed, "target">;
 
 /**
- * At the end of a join. If the program swaps the pool `blue` for `green`, only this run can tell that from a shrink: a retry finds
- * `green` in the state already. So the dropped Nodes record that they have a successor.
+ * At the end of a join, annotates the Nodes that the new node replaces. For example, if the program swaps pool `blue`
+ * for `green`, a retry finds `green` already in the Pulumi state, and without the annotation would mistake the removal
+ * of `blue` for a scale-down.
  */
 export async function markSucceeded({ cluster, clusterFacts, departures, inputs, kind }: Operation): Promise<void> {
     const { declared } = departures();
@@ -160,7 +164,7 @@ class Comparison {
         return pods?.find(({ owner, state }) => state === "unschedulable" && owner?.name === name)?.problem;
     }
 
-    /** The leaving node is a witness for its successors' traffic. */
+    /** Tests a Node's pod network. The leaving node's host may serve as a source of the test connections. */
     private async network(node: NodeObject): Promise<NodeHealth> {
         const { cluster, clusterFacts, target, hostOf } = this.operation;
         const observed: Observed = {
@@ -169,11 +173,12 @@ class Comparison {
             nodeName: node.name,
             hostOf: (peer) => (peer.name === this.old.name ? target : hostOf?.(peer)),
         };
-        // The probe has its own deadline: a pod that had no time to start on the old Node would excuse the successor.
+        // Use a separate deadline: if the test pod had no time to start on the old Node, the successor would not have
+        // to start one either.
         const measure = (): Promise<NodeHealth> =>
             measureNetwork(observed, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
         const health = await probes.run(node.uid, 1, () => undefined, measure);
-        // A pod that does not start is no evidence of traffic.
+        // If the test pod has no address, inbound traffic was not tested and must not count as passed.
         const { [CHECK.address]: address = PASSED } = health;
         return { ...(address.status !== "ok" && { [CHECK.inbound]: address }), ...health };
     }

@@ -27,7 +27,10 @@ export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "host
     readonly clusterFacts: Pick<ClusterFacts, "nodes">;
 }
 
-/** `pod`: the probe pod's address, if it has one. With a `baseline`, only the destinations that it reached are tried. */
+/**
+ * `pod`: the address of a test pod on the Node, if any. `baseline`: the results from before the change; if given, only
+ * destinations that were reachable then are tested.
+ */
 export async function checkTraffic(
     observed: Observed,
     pod: string | undefined,
@@ -62,12 +65,12 @@ export function isInService(node: NodeObject | undefined): boolean {
     return node?.ready === true && unfinishedWork(node).length === 0;
 }
 
-/** The Node's host, if this run can log in to it. */
+/** Returns the Node's host for use as a witness (a source of test connections), if this run can log in to it. */
 export function witnessFor({ cluster, hostOf }: Observed, node: NodeObject): HostView | undefined {
     return node.name === cluster.helperFacts.nodeName ? cluster.helper : hostOf?.(node);
 }
 
-/** The peer may have gone down, or begun its own turn, since the Nodes were listed. */
+/** Discards an unsuccessful result if the peer has gone down, or begun its own update, since the Nodes were listed. */
 async function unlessPeerIsUnavailable(
     { cluster }: Observed,
     peer: string,

@@ -1,4 +1,7 @@
-/** Maintenance commands and reboots can change anything, so these stages refresh the operation's facts in place. */
+/**
+ * Maintenance commands and reboots can change anything, so these stages read the host and the Nodes again, and update
+ * `operation` in place.
+ */
 import type { Deadline } from "../../basics/deadline";
 import { nodeNamed } from "../../model/named";
 import { refuseRenamed } from "../node/wait-for-node";
@@ -17,8 +20,8 @@ export const probeAgain = stage(
 );
 
 /**
- * Returns true if the Node was deleted meanwhile, for example by a cloud controller. Does not refresh the etcd member
- * list of the plan.
+ * Returns true if the Node was deleted meanwhile, for example by a cloud controller. Keeps the etcd member list from
+ * planning.
  */
 export const readNodesAgain = stage(
     "reading the Nodes again",

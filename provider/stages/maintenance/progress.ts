@@ -11,7 +11,10 @@ import { annotateProgress } from "../record-turn";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-/** Records the started maintenance in the host's marker file, so that a later run can resume it. */
+/**
+ * Records the started maintenance in the marker (pulumi-mke's state file on the host), so that a later run can resume
+ * it.
+ */
 export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
@@ -21,7 +24,10 @@ export const recordMaintenance = stage(
     },
 );
 
-/** From here on, a later run does not repeat the commands, and reboots the host only if its boot ID is still this one. */
+/**
+ * Records the host's boot ID once the commands have succeeded. A later run skips the commands, and reboots only if the
+ * boot ID is unchanged.
+ */
 export function noteCommandsDone(operation: HostOperation, deadline: Deadline): Promise<void> {
     return noteCurrent(operation, { bootId: operation.hostFacts.bootId ?? "" }, deadline);
 }
@@ -35,7 +41,7 @@ function noteCurrent(operation: HostOperation, more: { readonly bootId?: string 
     );
 }
 
-/** From here on, no run repeats this ID on the host. */
+/** Records `maintenance.id` as completed on the host, so that no later run repeats it. */
 export const completeMaintenance = stage(
     "completing the maintenance",
     COMMAND_SECONDS,
@@ -46,8 +52,8 @@ export const completeMaintenance = stage(
 );
 
 /**
- * Keeps a `maintenance.id` that the program has removed among the completed IDs, so that adding it again triggers no
- * maintenance.
+ * If the user has removed the `maintenance` input, records its last ID as completed, so that restoring the input
+ * triggers no maintenance.
  */
 export function rememberRemovedId(
     { inputs, hostFacts, progress }: HostOperation,

@@ -12,12 +12,12 @@ import type { HostOperation } from "../operation";
 import { answer, milestone, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-const ASKING = "checking whether a reboot is required";
+const CHECKING = "checking whether a reboot is required";
 const WAITING = "waiting for the host to reboot";
 /** Milliseconds for one command, because a connection to a host that has gone down never responds. */
-const ATTEMPT = 20_000;
+const ATTEMPT_TIMEOUT = 20_000;
 /** `needs-restarting` loads the package database. */
-const ASKING_SECONDS = 300;
+const REBOOT_CHECK_SECONDS = 300;
 
 /**
  * Matches a maintenance command that may install `needs-restarting`, in which case the tool need not exist beforehand.
@@ -27,21 +27,25 @@ const TOOL_PACKAGES = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
 export const checkRebootTool = onlyIf(
     ({ inputs: { maintenance } }: HostOperation) =>
         maintenance?.reboot === "if-required" && !maintenance.commands.some((command) => TOOL_PACKAGES.test(command)),
-    stage(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    stage(CHECKING, REBOOT_CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         await isRebootRequired(operation, deadline);
     }),
 );
 
-export const decideReboot = milestone(ASKING, ASKING_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    const isRequired = await isRebootRequired(operation, deadline);
-    return answer(isRequired, isRequired ? "yes" : "no");
-});
+export const decideReboot = milestone(
+    CHECKING,
+    REBOOT_CHECK_SECONDS,
+    async (operation: HostOperation, deadline: Deadline) => {
+        const isRequired = await isRebootRequired(operation, deadline);
+        return answer(isRequired, isRequired ? "yes" : "no");
+    },
+);
 
 async function isRebootRequired({ target, begunBefore }: HostOperation, deadline: Deadline): Promise<boolean> {
     const isRequired = await target.isRebootRequired(deadline);
     if (isRequired !== undefined) return isRequired;
     throw new RefusedError({
-        stage: ASKING,
+        stage: CHECKING,
         host: target.address,
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
         advice: [
@@ -58,7 +62,7 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
     await held.prove();
     if (kind === "controller" && clusterFacts.members.length <= 2)
         log.warn("the Kubernetes API is unavailable until this controller has rebooted");
-    await target.reboot(deadline.within(ATTEMPT)).catch((error: unknown) => {
+    await target.reboot(deadline.within(ATTEMPT_TIMEOUT)).catch((error: unknown) => {
         if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
     });
 });
@@ -73,7 +77,7 @@ export const waitForBoot = milestone(
             deadline,
             interval: 1000,
             advice: "Check the machine's console, or raise `maintenance.rebootTimeout`.",
-            look: () => checkBoot(operation, deadline.within(ATTEMPT)).catch(whileBooting),
+            look: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(whileBooting),
         }),
 );
 

@@ -17,10 +17,10 @@ const STAGE = "backing up";
 
 /** On a controller, outside everything that `k0s reset` and the cleanup remove. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
-/** How many archives stay there, besides the run's first (safety.md 23). */
+/** How many archives are kept in `BACKUP_DIRECTORY`, besides the first of the current Pulumi run (safety.md 23). */
 const BACKUPS_KEPT = 5;
 
-/** Which of an operation's two backups it is. */
+/** The change that a backup belongs to, and whether the backup precedes or follows it. */
 export interface BackupMoment {
     readonly when: "before" | "after";
     /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */

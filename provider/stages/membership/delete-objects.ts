@@ -15,14 +15,14 @@ import { COMMAND_SECONDS } from "../timing";
 const MARKED = "waiting for Joined=False";
 const DELETING = "deleting the EtcdMember";
 /**
- * Milliseconds to wait for the object once etcd has dropped the member. k0s updates it within 11 s, or after a minute if the k0s
- * leader was the removed controller (observed.md 3).
+ * Milliseconds to wait for k0s to update its EtcdMember object once etcd has dropped the member. That takes up to 11 s,
+ * or a minute if the removed controller was the k0s leader (observed.md 3).
  */
 const OBJECT_TIMEOUT = 75_000;
 
 /**
- * Waits until k0s marks the object `Joined=False`, up to 11 s after etcd dropped the member (observed.md 2). Used for another client's
- * leave, so a timeout is a failure.
+ * Waits until k0s marks the EtcdMember `Joined=False`, up to 11 s after etcd dropped the member (observed.md 2). Used
+ * when another client requested the removal, so a timeout is a failure.
  */
 export const waitUntilMarkedLeft = stage(MARKED, ({ timeouts }) => timeouts.leave, untilMarkedLeft);
 
@@ -64,16 +64,20 @@ export const deleteEtcdMember = stage(
 export const deleteStaleObject = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteOnceMarked);
 
 async function deleteOnceMarked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<Outcome> {
-    await proveGone(operation, object);
+    await requireMemberGone(operation, object);
     const summary = `${object.name} deleted`;
-    const warning = await marked(operation, object, deadline);
+    const warning = await waitForLeftOrWarning(operation, object, deadline);
     await operation.held.prove();
-    await proveGone(operation, object);
+    await requireMemberGone(operation, object);
     await operation.cluster.kube.deleteEtcdMember(object.name, object.uid);
     return warning === undefined ? summary : withWarning(`${summary}; ${warning}`);
 }
 
-async function marked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<string | undefined> {
+async function waitForLeftOrWarning(
+    operation: Operation,
+    object: EtcdMemberObject,
+    deadline: Deadline,
+): Promise<string | undefined> {
     try {
         if ((await joinedNow(operation.cluster, object)) !== "False") await wakeLeader(operation, object);
         await untilMarkedLeft(operation, object, deadline);
@@ -84,7 +88,10 @@ async function marked(operation: Operation, object: EtcdMemberObject, deadline: 
     }
 }
 
-/** Only saves time: the k0s leader reconciles all EtcdMembers when one changes, and otherwise every 10 s (observed.md 3). */
+/**
+ * Annotates the EtcdMember to shorten the wait: the k0s leader reconciles all EtcdMembers when one changes, and
+ * otherwise every 10 s (observed.md 3).
+ */
 async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }: EtcdMemberObject): Promise<void> {
     if (memberId === undefined) return;
     await held.prove();
@@ -94,8 +101,11 @@ async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }:
     });
 }
 
-/** Deleting a current member's object would leave a voter that cannot be removed through k0s. */
-async function proveGone({ cluster, inputs }: Operation, { name, memberId }: EtcdMemberObject): Promise<void> {
+/**
+ * Throws if etcd still lists the member. Deleting its EtcdMember would leave a voter that cannot be removed through
+ * k0s.
+ */
+async function requireMemberGone({ cluster, inputs }: Operation, { name, memberId }: EtcdMemberObject): Promise<void> {
     const members = await readMembers(cluster);
     if (memberId === undefined || !members.some(({ id }) => id === memberId)) return;
     throw new RefusedError({
@@ -117,8 +127,8 @@ export const deleteControlNode = stage(
 );
 
 /**
- * A controller that was renamed just before it left has a second set of objects with the same member ID. `known`: the object that the
- * removal deletes anyway.
+ * Deletes the second EtcdMember, ControlNode and Leases of a controller that was renamed just before it left. `known`:
+ * the EtcdMember that the caller deletes.
  */
 export async function deleteRenamed(
     operation: Operation,
@@ -141,8 +151,9 @@ export async function deleteRenamed(
 }
 
 /**
- * A controller that is removed by ID loses its etcd before it can release its leader election Leases. Until they expire, a minute later,
- * no k0s updates EtcdMembers or the API's endpoints (observed.md 3). Must run after the leave is proven.
+ * Deletes the leader election Leases of a controller that was removed through etcd's API, and so could not release
+ * them. Until they expire, a minute later, no k0s updates EtcdMembers or the API's endpoints (observed.md 3). Call only
+ * once etcd no longer lists the member.
  */
 export const releaseLeadership = stage(
     "releasing k0s's leadership",

@@ -22,14 +22,19 @@ import { commandDeadline } from "../timing";
 export const ETCD_MAINTENANCE = "/usr/local/bin/etcd-maintenance";
 const STAGE = "installing etcd maintenance";
 
-/** The service's definition on the helper controller. */
+/**
+ * The systemd service's definition on the helper: the existing controller from which a joining controller copies it.
+ */
 export interface MaintenanceService {
     /** Units and drop-ins. */
     readonly unitFiles: readonly string[];
     readonly texts: readonly string[];
 }
 
-/** Skipped silently if the helper controller lacks the service. Only MKE installs it, so a dry run lists it only there. */
+/**
+ * Skipped silently if the helper lacks the service. Only MKE installs the service, so a preview lists this step only
+ * for MKE clusters.
+ */
 export const installEtcdMaintenance = action(
     async (operation: HostOperation) => {
         const service = await findMaintenance(operation, commandDeadline());
@@ -69,7 +74,7 @@ const installMaintenance = stage(
             { files: hasProgram ? [] : [ETCD_MAINTENANCE], units: units.filter((unit) => planned.includes(unit)) },
             deadline,
         );
-        if (!hasProgram || isOurs(operation, ETCD_MAINTENANCE)) await copyProgram(operation, deadline);
+        if (!hasProgram || isOurs(operation, ETCD_MAINTENANCE)) await copyBinary(operation, deadline);
         await putCopies(operation, plan, deadline);
         await target.material.own([...plan.directories, ...plan.files], deadline);
         for (const unit of units) await target.material.unit("up", unit, deadline);
@@ -104,7 +109,7 @@ async function planFiles(
  * files.
  */
 export const removeEtcdMaintenance = onlyIf(
-    installedUnits,
+    hasInstalledUnits,
     stage(
         "removing etcd maintenance",
         ({ timeouts }) => timeouts.stop,
@@ -133,7 +138,7 @@ export const removeEtcdMaintenance = onlyIf(
     ),
 );
 
-function installedUnits(machine: Machine): boolean {
+function hasInstalledUnits(machine: Machine): boolean {
     return (putOn(machine)?.units ?? []).length > 0;
 }
 
@@ -154,7 +159,7 @@ function absolute(path: string): string[] {
     return trimmed.startsWith("/") ? [posix.normalize(trimmed)] : [];
 }
 
-async function copyProgram({ cluster: { helper }, target }: HostOperation, deadline: Deadline): Promise<void> {
+async function copyBinary({ cluster: { helper }, target }: HostOperation, deadline: Deadline): Promise<void> {
     const [sha256, file] = await Promise.all([
         helper.sha256(ETCD_MAINTENANCE, deadline),
         helper.openFile(ETCD_MAINTENANCE, deadline),

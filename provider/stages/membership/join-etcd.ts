@@ -13,12 +13,12 @@ const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
 /** A failing k0s restarts every 10 s. After two restarts the cause is in the journal, and further waiting is pointless. */
 const RESTARTS_TO_GIVE_UP = 2;
-/** What k0s logs when the address is still a member's (observed.md 1). */
+/** What k0s logs if an existing etcd member has the joining controller's address (observed.md 1). */
 const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;
 
 /**
- * Waits until the helper lists a started voter at the new node's address that is not among `others`. Fails early if the joiner's
- * service or journal shows that it cannot succeed.
+ * Waits until etcd lists a started voter at the new node's address whose ID is not in `others`. Fails early if the
+ * node's k0s service or journal shows that the join cannot succeed.
  */
 export const waitForVoter = milestone(
     STAGE,
@@ -29,7 +29,7 @@ export const waitForVoter = milestone(
             host: operation.target.address,
             deadline,
             advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
-            look: () => lookForVoter(operation, others, deadline),
+            look: () => checkVoter(operation, others, deadline),
             // The join token is invalidated when this wait ends, so abandoning it could break the join.
             isUninterruptible: true,
         });
@@ -37,7 +37,7 @@ export const waitForVoter = milestone(
     },
 );
 
-async function lookForVoter(
+async function checkVoter(
     operation: HostOperation,
     others: readonly bigint[],
     deadline: Deadline,

@@ -11,10 +11,16 @@ import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "leaving etcd";
-/** A leave that k0s carries out takes 2–12 s (observed.md 2); one not done by then is stuck or was revoked. */
+/**
+ * Milliseconds after which a leave (a removal requested through an EtcdMember's `spec.leave`) counts as stuck. It
+ * normally takes 2–12 s (observed.md 2).
+ */
 const STUCK_AFTER = 60_000;
 
-/** Moves etcd leadership to the helper if the target has it: without that the API stalled for 7 s (observed.md 4). */
+/**
+ * If the target is etcd's leader, moves leadership to the helper: the remaining controller through which the cluster is
+ * accessed. Without this, the API stalled for 7 s (observed.md 4).
+ */
 export const moveLeadership = stage(
     "moving etcd leadership",
     COMMAND_SECONDS,
@@ -41,7 +47,10 @@ export const moveLeadership = stage(
     },
 );
 
-/** Asks k0s to remove the member, and waits for etcd's member list to confirm it. A revoked or stuck leave is finished by ID. */
+/**
+ * Sets `spec.leave` on the EtcdMember, and waits until etcd no longer lists the member. If k0s revokes the request or
+ * gets stuck, removes the member by ID through etcd's API.
+ */
 export const leaveBySpec = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
@@ -54,7 +63,7 @@ export const leaveBySpec = milestone(
             stage: STAGE,
             host: operation.inputs.host,
             deadline,
-            look: () => lookForLeave(operation, member, stuckAt),
+            look: () => checkLeave(operation, member, stuckAt),
             isUninterruptible: true,
         });
         if (end === "left") return `member ${memberIdToHex(member.id)} left`;
@@ -73,7 +82,7 @@ function leaveAnnotations({ id }: Operation, memberId: bigint): Readonly<Record<
     return { [LEAVE_ANNOTATION]: memberIdToHex(memberId), [LEAVE_OPERATION_ANNOTATION]: id };
 }
 
-async function lookForLeave(
+async function checkLeave(
     operation: Operation,
     member: Member,
     stuckAt: Deadline,

@@ -6,8 +6,8 @@ import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 /**
- * Records the removal in the cluster. The last controller can then destroy the cluster even if its inputs still list this one, whose
- * machine is often deleted right afterwards (safety.md 24).
+ * Records the removed controller in a cluster annotation. The last controller can then destroy the cluster even if its
+ * inputs still list the removed one, whose machine is often deleted right afterwards (safety.md 24).
  */
 export const recordRemoved = stage(
     "recording the removal",

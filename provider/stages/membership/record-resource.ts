@@ -4,8 +4,9 @@ import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";
 
 /**
- * Records on a controller's EtcdMember which component it belongs to and which options guard it, for a successor that cannot see its
- * state (safety.md 25). A plain resource without such options needs no record.
+ * Annotates a controller's EtcdMember with its Pulumi component and protective resource options. The resource that
+ * replaces the controller needs them, but cannot read its Pulumi state (safety.md 25). A standalone resource without
+ * such options is not annotated.
  */
 export async function recordResource(
     { cluster, clusterFacts, held, inputs: { owner, host } }: Operation,

@@ -6,7 +6,10 @@ import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 
-/** The new node's etcd must serve the helper's cluster, because a controller without data or a token creates a new one. */
+/**
+ * Verifies that the new controller's etcd joined the existing cluster. Without data or a join token, k0s bootstraps a
+ * separate cluster instead.
+ */
 export const verifyEtcdCluster = stage(
     "verifying the etcd cluster",
     ({ timeouts }) => timeouts.api,
@@ -58,7 +61,7 @@ export const waitForEtcdMemberObject = stage(
     },
 );
 
-/** Waits until the new node's own API server is ready and shows the cluster's `kube-system`. */
+/** Waits until the new controller's API server is ready, and verifies its cluster ID (the UID of `kube-system`). */
 export const waitForApi = stage(
     "waiting for the API server",
     ({ timeouts }) => timeouts.api,
@@ -68,7 +71,7 @@ export const waitForApi = stage(
             stage: "waiting for the API server",
             host: target.address,
             deadline,
-            look: () => clusterShown(operation, deadline),
+            look: () => readClusterId(operation, deadline),
         });
         if (found !== cluster.helperFacts.clusterId) {
             throw new RefusedError({
@@ -82,7 +85,7 @@ export const waitForApi = stage(
 );
 
 /** Reads the API server's address on every attempt, because k0s may have just started with a different configuration. */
-async function clusterShown({ target, inputs }: HostOperation, deadline: Deadline): Promise<Look<string>> {
+async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<Look<string>> {
     const kube = await connectKube(target, inputs.dataDir, deadline);
     try {
         return (await kube.isReady("/readyz")) ? { done: await kube.clusterId() } : { seen: "/readyz is not ok" };

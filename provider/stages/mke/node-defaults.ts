@@ -14,7 +14,10 @@ import { hasMke, type HostOperation, type Operation, runsWorkloads } from "../op
 
 type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;
 
-/** Undefined without an MkeConfig, and for a node without a kubelet. */
+/**
+ * Reads the default settings that MKE gives a node. Returns undefined if there is no MkeConfig, or if the node has no
+ * kubelet.
+ */
 export async function readMkeDefaults(context: Context, read = readFacts): Promise<MkeDefaults | undefined> {
     const facts = hasMke(context) && runsWorkloads(context) ? await read(context) : undefined;
     return facts && mkeDefaults(context.inputs, facts);

@@ -4,7 +4,7 @@ import { type ArtifactReference, parseReference, registryOf } from "../../adapte
 import { InputError } from "../../basics/errors";
 import type { Operation } from "../operation";
 
-/** The first controller has no cluster to take credentials from. */
+/** The cluster is optional, because it does not exist yet when the first controller fetches k0s. */
 export type RegistryUser = Pick<Operation, "inputs"> & Partial<Pick<Operation, "cluster" | "clusterFacts">>;
 
 /** A registry client and the artifact to read from it. */
@@ -21,14 +21,14 @@ export async function openRegistry(operation: RegistryUser, artifact: string, st
     const { registry: given, host } = operation.inputs;
     const reference = parseReference(artifact);
     const own = loginOf(given.username, given.password);
-    const theirs =
+    const fromMke =
         own === undefined || given.caCertificate === undefined
             ? await fromMkeConfig(operation, reference.registry, own === undefined)
             : undefined;
     if (given.username !== undefined && given.password === undefined) {
         throw new InputError({ stage, host, what: "registry.username is given without registry.password" });
     }
-    const access = { login: own ?? theirs?.login, ca: given.caCertificate ?? theirs?.ca };
+    const access = { login: own ?? fromMke?.login, ca: given.caCertificate ?? fromMke?.ca };
     return { registry: new Registry(reference.registry, access, stage), reference };
 }
 

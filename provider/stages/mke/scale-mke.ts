@@ -74,7 +74,10 @@ export const redistributeWorkloads = stage(
     },
 );
 
-/** Returns the number of workloads. */
+/**
+ * Waits until MKE's workloads are stable, and returns their number. If MkeConfig has no `observedGeneration`, they must
+ * stay stable for `quiet` milliseconds.
+ */
 async function settle(operation: Operation, deadline: Deadline, quiet: number): Promise<number> {
     let stableSince: number | undefined;
     return waitFor<number>({

@@ -22,11 +22,17 @@ import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "copying registry settings";
-/** A hosts directory with more files than this must be in use for something else. */
-const MOST_FILES = 500;
+/**
+ * A containerd hosts directory (`certs.d`) with more files than this is assumed to hold unrelated data, and is not
+ * copied.
+ */
+const MAX_FILES = 500;
 const CA_MODE = 0o644;
 
-/** The helper's files that configure containerd's access to registries. */
+/**
+ * The files that configure containerd's registry access on the helper: the existing controller from which a joining
+ * node copies them.
+ */
 interface RegistryFiles {
     readonly paths: readonly string[];
     readonly hostsDirectories: readonly string[];
@@ -65,16 +71,16 @@ async function registryFiles(operation: HostOperation, deadline: Deadline): Prom
     );
     const settings = await Promise.all(
         texts
-            .filter(({ path, text }) => path !== CONTAINERD_CONFIG || isOwnConfig(operation, text))
+            .filter(({ path, text }) => path !== CONTAINERD_CONFIG || isCopyableConfig(operation, text))
             .map(async ({ path, text }) => ({ path, ...(await registrySettings(path, text)) })),
     );
     for (const one of settings) logInvalidToml(operation, one, "not copied");
-    const about = settings.filter(({ hasRegistries }) => hasRegistries);
-    const named = about.flatMap(({ hostsDirectories }) => hostsDirectories);
+    const withRegistries = settings.filter(({ hasRegistries }) => hasRegistries);
+    const named = withRegistries.flatMap(({ hostsDirectories }) => hostsDirectories);
     const hostsDirectories = named.length > 0 ? [...new Set(named)] : DEFAULT_HOSTS_DIRECTORIES;
     const hostsFiles = await inHostsDirectories(operation, hostsDirectories, deadline);
     return {
-        paths: [...new Set([...about.flatMap(({ path, files }) => [path, ...files]), ...hostsFiles])].sort(),
+        paths: [...new Set([...withRegistries.flatMap(({ path, files }) => [path, ...files]), ...hostsFiles])].sort(),
         hostsDirectories,
         others: settings
             .filter(({ hasRegistries, brokenAt }) => !hasRegistries && brokenAt === undefined)
@@ -96,8 +102,11 @@ function isDropIn(path: string): boolean {
     return path.endsWith(".toml") && !path.slice(DROP_INS.length + 1).includes("/");
 }
 
-/** True for a containerd.toml that the administrator manages. It contains the data directory, so it is copied only if that is the same. */
-function isOwnConfig({ cluster, inputs, log }: HostOperation, text: string): boolean {
+/**
+ * True for a containerd.toml that an administrator manages. The file contains the data directory's path, so both hosts
+ * must also use the same one.
+ */
+function isCopyableConfig({ cluster, inputs, log }: HostOperation, text: string): boolean {
     if (text === "" || isManagedByK0s(text)) return false;
     if (cluster.helperFacts.dataDir === inputs.dataDir) return true;
     log.line(`  ${CONTAINERD_CONFIG} of ${cluster.helper.address} is for another data directory, not copied`);
@@ -114,7 +123,7 @@ async function inHostsDirectories(
     const { helper } = operation.cluster;
     const lists = await Promise.all(directories.map((directory) => helper.material.list(directory, deadline)));
     const files = lists.flatMap((list, index) => {
-        if (list.length <= MOST_FILES) return [...list];
+        if (list.length <= MAX_FILES) return [...list];
         log.line(`  ${directories[index]} of ${helper.address} holds ${list.length} files, not copied`);
         return [];
     });

@@ -22,7 +22,7 @@ export const foreseeRegistration = onlyIf(
     }),
 );
 
-/** Returns whether an entry was added or removed. */
+/** Adds or removes the host's entry in MkeConfig's `spec.hosts`. Returns whether the list changed. */
 export const updateMkeConfig = milestone(
     STAGE,
     ({ timeouts }) => timeouts.addons,
@@ -33,7 +33,7 @@ export const updateMkeConfig = milestone(
 );
 
 /**
- * Updates a running node's flags in its entry, because a later `mkectl apply` uses them. Unlike an add, it does not wait for the
+ * Updates a running node's flags in `spec.hosts`, because a later `mkectl apply` uses them. Does not wait for MKE's
  * add-ons, which scale only with the number of controllers.
  */
 export const changeEntry = stage(

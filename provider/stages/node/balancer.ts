@@ -9,8 +9,9 @@ import type { NodeHost } from "./node-host";
 const HANDSHAKE_TIMEOUT = 2000;
 
 /**
- * Tries to reach an API server through the node-local balancer that k0s has just started. k0s replaces that pod at every start, and
- * its status in the API can lag by 10 s. "unproven" is no evidence against the balancer: the pod's status then decides.
+ * Tries to reach an API server through the node-local load balancer. k0s replaces that pod at every start, and its
+ * status in the API can lag by 10 s. Returns "none" if the node has no balancer, and "unproven" if the test is
+ * inconclusive, in which case the caller relies on the pod's status.
  */
 export async function tryBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
     const { target } = host;
@@ -26,7 +27,10 @@ export async function tryBalancer(host: NodeHost, deadline: Deadline): Promise<"
     return (await optional(attempt())) ?? "unproven";
 }
 
-/** undefined if they are not known. A host that had no k0s service had no balancer. */
+/**
+ * The host's listening sockets before k0s started, which distinguish the old balancer from the new one. Undefined if
+ * unknown; empty if the host had no k0s service, and so no balancer.
+ */
 function listenersBeforeStart({ progress, hostFacts, kind }: NodeHost): readonly Listener[] | undefined {
     if (progress.kubeletStart !== undefined) return progress.kubeletStart.before?.listeners;
     return hostFacts.units[kind] === undefined ? [] : undefined;

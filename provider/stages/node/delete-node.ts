@@ -34,7 +34,10 @@ export const deleteNode = milestone(
     },
 );
 
-/** A kubelet would take over the Node of a vanished machine with the same name, along with its providerID and its taints. */
+/**
+ * Deletes a Node of the same name that an earlier machine left behind. The new kubelet would otherwise inherit its
+ * providerID and taints.
+ */
 export const deleteStaleNode = action(
     async (operation: HostOperation) => {
         const node = staleNodeOf(operation);

@@ -47,7 +47,10 @@ export function budgetHolds(pods: readonly PodObject[], budgets: readonly Disrup
     return [...overlaps, ...exhausted];
 }
 
-/** Operators of databases and storage keep such budgets, and move their pods once the Node is cordoned. Many use StatefulSets. */
+/**
+ * True if an operator may manage the pod. Database and storage operators keep budgets that allow no eviction, and move
+ * their pods themselves once the Node is cordoned. Many use StatefulSets.
+ */
 function mayBeReleased({ ownerKind }: PodObject): boolean {
     return ownerKind !== undefined && ownerKind !== "ReplicaSet";
 }

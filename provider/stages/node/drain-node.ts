@@ -35,7 +35,10 @@ export const cordonNode = stage(
     { retriesApi: true },
 );
 
-/** Another machine may have taken the Node's name during the wait for a drain slot (safety.md 5). */
+/**
+ * Another machine may have taken the Node's name while this operation waited for a drain slot, the lock that limits
+ * concurrent drains (safety.md 5).
+ */
 function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { machineId }: NodeObject): void {
     const planned = nodeNamed(clusterFacts.nodes, nodeName)?.machineId ?? "";
     if (planned === "" || machineId === "" || planned === machineId) return;
@@ -64,7 +67,7 @@ export const uncordonNode = stage(
     { retriesApi: true },
 );
 
-/** Lifts only the cordon that pulumi-mke set, so an administrator's outlasts an upgrade. */
+/** Uncordons the Node only if pulumi-mke cordoned it, so that an administrator's cordon outlasts an upgrade. */
 export const liftOwnCordon = stage(
     UNCORDONING,
     ({ timeouts }) => timeouts.api,

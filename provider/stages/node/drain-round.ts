@@ -30,7 +30,7 @@ export class Drain {
         private readonly kube: Kube,
         private readonly nodeName: string,
         private readonly settings: DrainInputs,
-        /** Throws if the operation has lost its lock or its drain slot. */
+        /** Throws if the operation has lost its lock or its drain slot (the lock that limits concurrent drains). */
         private readonly prove: () => Promise<void>,
     ) {}
 
@@ -57,7 +57,8 @@ export class Drain {
             if (isFirstRound || !wouldReturn) this.selected.add(uid);
         }
         if (!isFirstRound) arrived.forEach(({ ownerUid }) => this.lateOwners.add(ownerUid));
-        // A DaemonSet's pod has not returned: it has just terminated, for example in a rollout.
+        // Do not report a DaemonSet's pod as recreated: it appears here only because it has just terminated, for
+        // example in a rollout.
         const returned = present.filter((pod) => !isSelected(pod) && pod.ownerKind !== "DaemonSet");
         return { pods: present.filter(isSelected), returned };
     }

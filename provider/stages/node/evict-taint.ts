@@ -33,7 +33,10 @@ export const applyEvictTaint = onlyIf(
     ),
 );
 
-/** Never claims another client's taint. The annotation is written first, so that a killed run leaves no untracked taint. */
+/**
+ * Adds the taint and records it in an annotation for later removal, unless the Node already has the taint, possibly
+ * from another client. The annotation is written first, so that a killed run leaves no untracked taint.
+ */
 async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
     const { cluster, nodeName } = operation;
     const has = ({ taints }: NodeObject): boolean => taints.some((one) => identityOf(one) === identityOf(taint));
@@ -53,7 +56,9 @@ async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: Node
     return { seen: `${counted(leaving.length, "pod")} left: ${names}` };
 }
 
-/** Follows the Node's annotation, because the input may have changed since the drain. */
+/**
+ * Removes the taint that the Node's annotation records, because `drain.evictTaint` may have changed since the drain.
+ */
 export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
     const noted = node?.annotations[EVICT_TAINT_ANNOTATION];
     if (noted === undefined) return;

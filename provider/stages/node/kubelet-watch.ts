@@ -9,7 +9,10 @@ export class KubeletWatch {
 
     private constructor(private readonly operation: Operation) {}
 
-    /** Undefined if the kubelet had no heartbeat when the removal was planned, because its silence then shows nothing new. */
+    /**
+     * Returns undefined if the kubelet already had no heartbeat when the removal was planned, because there is then no
+     * stop to detect.
+     */
     static of(operation: Operation, node: NodeObject): KubeletWatch | undefined {
         return hasHeartbeat(node, operation.clusterFacts) ? new KubeletWatch(operation) : undefined;
     }

@@ -21,7 +21,10 @@ const TAINT_ATTEMPTS = 5;
 
 const MARKING = "marking the node";
 
-/** Completes a join or a change: records the owner on the Node, and clears the pending operation from the host's marker. */
+/**
+ * Completes a join or a change: records the owning Pulumi resource on the Node, and clears the pending operation from
+ * pulumi-mke's state file on the host.
+ */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await markNode(operation, deadline);

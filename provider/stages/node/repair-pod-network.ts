@@ -20,8 +20,9 @@ export function withPodCidrs(node: NodeObject): Look<NodeObject> {
 }
 
 /**
- * Removes what an earlier Node's pod CIDRs have left on the host, and restarts the pods that have addresses from them (safety.md 13).
- * The CIDRs of a Node cannot be changed, and the old ones may belong to another Node by now.
+ * A Node that registers again may get new pod CIDRs. Removes the old CIDRs' CNI settings and routes from the host, and
+ * restarts the pods with old addresses (safety.md 13). The old CIDRs cannot be restored: the field is immutable, and
+ * another Node may have them by now.
  */
 export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: PodWait): Promise<Outcome> {
     const { target, inputs } = host;
@@ -54,8 +55,8 @@ async function replaceRanges(
             advice: "Delete that file and reboot the host, then repeat the command.",
         });
 
-    // kube-router reads its Node only at its start, so one that has not configured the new CIDRs still announces the old ones.
-    // It is restarted first, because the corrected file no longer shows that.
+    // kube-router reads its Node only at startup. If its CNI file lacks the new CIDRs, it still announces the old ones.
+    // Restart it before correcting the file, which is a retry's only evidence that the restart is needed.
     const missing = missingCidrs(config.ranges, node);
     if (missing.length > 0) {
         const routers = (await kube.system.podsOn(node.name)).filter(({ component }) => component === "kube-router");

@@ -40,7 +40,10 @@ export const waitForDetach = stage(
     },
 );
 
-/** Call before deleting the Node, which holds the list. Volumes of DaemonSets are reported only for a dead node. */
+/**
+ * Call before deleting the Node, whose status lists the attached volumes. Volumes of DaemonSets are reported only for a
+ * dead node.
+ */
 export async function warnOfAttachedVolumes(
     { cluster, clusterFacts, log }: Operation,
     node: NodeObject,

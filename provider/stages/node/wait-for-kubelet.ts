@@ -17,19 +17,23 @@ import { expectedOf, type PodWait } from "./node-host";
 const STAGE = "waiting for kubelet";
 const MAX_RESTARTS = 3;
 
-/** Call right after k0s was started: a worker's new kubelet renews its Lease seconds before k0s responds. */
+/**
+ * Records the Node's Lease and the host's listening ports before the new kubelet runs, for `waitForKubelet` to compare
+ * with. Call right after starting k0s: a worker's kubelet renews its Lease seconds before k0s responds.
+ */
 export async function beginKubeletStart(operation: HostOperation, deadline: Deadline): Promise<void> {
     if (!runsWorkloads(operation)) return;
-    // One or two controllers have no API until this one is back.
+    // With one or two controllers, etcd has no quorum, and so there is no API, until this controller is back.
     const hasApi = operation.kind === "worker" || operation.clusterFacts.members.length > 2;
     const before = hasApi ? await readWhileDown(operation, deadline) : undefined;
     operation.progress.kubeletStart = { before, sightings: [] };
 }
 
 /**
- * Waits until the kubelet that was just started renews its Lease, which it does whether or not its Node is Ready. Ready alone proves
- * nothing: the condition outlives the old kubelet by 40 s (observed.md 5). Must run after k0s responds, when the old kubelet is gone.
- * The first renewal suffices if a probe pod follows; `confirmKubelet` then completes the check.
+ * Waits until the new kubelet renews its Lease, which it does whether or not its Node is Ready. Ready alone proves
+ * nothing: the condition outlives the old kubelet by 40 s (observed.md 5). Must run after k0s responds, when the old
+ * kubelet is gone. If the health checks will start a test pod, one renewal suffices here, and `confirmKubelet`
+ * completes the check.
  */
 export const waitForKubelet = stage(
     STAGE,
@@ -50,7 +54,10 @@ export function mayBeStale({ progress: { kubeletStart } }: HostOperation): boole
     return kubeletStart !== undefined && !hasSettled(kubeletStart);
 }
 
-/** A new pod with an address and a request through the new balancer prove the kubelet. Without them, its next renewal has to. */
+/**
+ * Confirms that the new kubelet works. It suffices that it has started a test pod and that the node-local load
+ * balancer, if any, responds. Otherwise this waits for another Lease renewal.
+ */
 export function confirmKubelet(operation: HostOperation, wait: PodWait, hasStartedPod: boolean): Promise<void> {
     let isBalancerUnproven = false;
     const isProven = async (): Promise<boolean> => {
@@ -63,7 +70,10 @@ export function confirmKubelet(operation: HostOperation, wait: PodWait, hasStart
     return watchKubelet(operation, wait, isProven, alsoCheck);
 }
 
-/** Waits until the kubelet has settled, or until there is enough other evidence. */
+/**
+ * Polls the kubelet's port and Lease until it has had time to post Node and pod statuses, or until `suffices` returns
+ * true.
+ */
 async function watchKubelet(
     operation: HostOperation,
     wait: PodWait,
@@ -92,7 +102,10 @@ async function watchKubelet(
     await explainedWait<true>(operation, { ...wait, look, advice });
 }
 
-/** undefined if a kubelet is running, which may be the old one, or if the host or the API does not respond. */
+/**
+ * Reads the host's listening ports and the Lease's renewal time while no kubelet runs. Returns undefined if a kubelet,
+ * possibly the old one, is running, or if the host or the API does not respond.
+ */
 async function readWhileDown(operation: HostOperation, deadline: Deadline): Promise<KubeletStart["before"]> {
     const { target, cluster, clusterFacts, nodeName } = operation;
     const port = nodeNamed(clusterFacts.nodes, nodeName)?.kubeletPort ?? PORTS.kubelet;

@@ -34,7 +34,10 @@ export const waitForNode = afterNetworkCheck(
     ),
 );
 
-/** Like `waitForNode`, but not interrupted: the join token is revoked after this wait, and k0s could not register later. */
+/**
+ * Like `waitForNode`, but keeps waiting for the Node even if Pulumi exits: the join token is revoked after this wait,
+ * so the kubelet could not register later.
+ */
 export const seeNodeJoin = afterNetworkCheck(
     milestone(
         STAGE,
@@ -44,14 +47,17 @@ export const seeNodeJoin = afterNetworkCheck(
     ),
 );
 
-interface LastProof extends Pick<PodWait, "mayDeselect"> {
-    /** A hook has run since the previous proof. */
+interface RecheckOptions extends Pick<PodWait, "mayDeselect"> {
+    /** A user's hook has run since the last health check, and may have broken the node. */
     readonly followsHook: boolean;
 }
 
-/** Completes the proof after the uncordon, if a check that passed before the change could not run until now, or may fail by now. */
+/**
+ * Repeats the node's health checks after the uncordon, in two cases: a check that passed before the change has not
+ * passed again yet (for example, the cordon kept a pod Pending), or a hook has run since.
+ */
 export const waitForPendingChecks = onlyIf(
-    (operation: HostOperation, { followsHook }: LastProof) => {
+    (operation: HostOperation, { followsHook }: RecheckOptions) => {
         const { baseline = {}, health = {} } = operation.progress;
         const needsRecheck = followsHook || Object.keys(regressions(baseline, health)).length > 0;
         return needsRecheck && runsWorkloads(operation) && !isAccepted(operation);
@@ -59,7 +65,7 @@ export const waitForPendingChecks = onlyIf(
     milestone(
         RETURNING,
         ({ timeouts }) => timeouts.ready,
-        async (operation: HostOperation, { mayDeselect = false }: LastProof, deadline: Deadline) => {
+        async (operation: HostOperation, { mayDeselect = false }: RecheckOptions, deadline: Deadline) => {
             const wait = { stage: RETURNING, deadline, mayDeselect, required: operation.progress.baseline ?? {} };
             await waitForPods(operation, await untilNodeReady(operation, wait), wait);
         },
@@ -76,7 +82,7 @@ function afterNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
     );
 }
 
-/** A Node that is registered again gets other pod CIDRs than the host has configured. */
+/** Repairs the host's pod network if its Node was deleted and has registered again with different pod CIDRs. */
 const checkPodNetwork = onlyIf(
     (operation: HostOperation) => {
         const { hostFacts, clusterFacts, nodeName } = operation;
@@ -112,7 +118,8 @@ async function untilReady(
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const wait = { stage: STAGE, deadline };
     let node = await untilNodeReady(operation, { ...wait, ...options });
-    // A host that was reset has only routes left. `checkPodNetwork` skips it, because its new cluster may assign no pod CIDRs.
+    // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
+    // it would wait for pod CIDRs that the new cluster may never assign.
     if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
     await waitForPods(operation, node, wait, async (hasStartedPod) => {
         if (!mayBeStale(operation)) return;
@@ -167,7 +174,10 @@ async function checkRegistration(
     return checkOwnNode(node);
 }
 
-/** The kubelet itself must have reported. A Node that was Ready before a restart has to become Ready again. */
+/**
+ * With `waitFor: "registered"`, a NotReady Node is accepted once its kubelet has reported a status, unless it was Ready
+ * before this operation.
+ */
 function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: NodeObject): boolean {
     const wasReady = clusterFacts.nodes.some(({ uid, ready }) => uid === node.uid && ready);
     return inputs.waitFor === "registered" && node.notReadyReason !== undefined && !wasReady;

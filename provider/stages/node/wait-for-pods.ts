@@ -13,9 +13,12 @@ import { checkTraffic } from "../health/traffic";
 import { explainedWait } from "../service/explained-wait";
 import { isAccepted, type NodeHost, podAdvice, type PodWait } from "./node-host";
 
-/** Milliseconds for which an add-on's pod is awaited, if it may depend on the end of the turn. */
+/**
+ * Milliseconds to wait for an add-on's pod that may be unable to recover before the uncordon or the `afterUpgrade`
+ * hook.
+ */
 const ADD_ON_TIMEOUT = 60_000;
-/** Milliseconds before and between the comparisons of a new node with established ones. */
+/** Milliseconds before and between the tests of whether existing nodes block pod traffic too (`deniesByDefault`). */
 const COMPARISON_PAUSES = { interval: 5000, maxInterval: 120_000 };
 /** Milliseconds for a new node's routes to appear. kube-router can take 30 s to reach the API. */
 const ROUTES_TIMEOUT = 45_000;
@@ -25,8 +28,10 @@ const CHECK_NETWORK =
     "BGP (TCP 179) and IP-in-IP or VXLAN between the nodes";
 
 /**
- * The proof of a node (safety.md 36): waits until it passes all expected checks, and warns about others that fail. After a restart the
- * first statuses may be the previous kubelet's, so they are checked again after the probe pod and `confirm`.
+ * Runs a node's health checks (safety.md 36): system pods, the start of a probe pod, and pod traffic. Waits until the
+ * required checks pass, including the baseline (those that passed before the change), and warns about other failures.
+ * Pod statuses are read again at the end, because after a restart the first ones may come from the previous kubelet.
+ * `confirm` runs before that second read.
  */
 export async function waitForPods(
     host: NodeHost,
@@ -36,7 +41,7 @@ export async function waitForPods(
 ): Promise<void> {
     const gracePeriod = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
     const first = await untilPodsReady(host, node, wait, gracePeriod);
-    const network = await proveNetwork(host, node, first.expected, wait);
+    const network = await verifyNetwork(host, node, first.expected, wait);
     await confirm?.(network[CHECK.address]?.status === "ok");
     const last = await untilPodsReady(host, node, wait, gracePeriod);
     host.progress.health = { ...last.health, ...network };
@@ -50,7 +55,8 @@ function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, gracePe
         look: async () => {
             const found = await readPods(host, node, wait.deadline);
             const { baseline = {} } = host.progress;
-            // A Node that has registered again receives the program's labels only after its turn.
+            // A Node that has registered again gets the `labels` input only at the end of its update. Until then,
+            // DaemonSets may not select it.
             const lacksLabels = Object.entries(host.inputs.labels).some(
                 ([key, value]) => found.node.labels[key] !== value,
             );
@@ -68,7 +74,7 @@ function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, gracePe
     });
 }
 
-function proveNetwork(host: NodeHost, node: NodeObject, expected: NodeHealth, wait: PodWait): Promise<NodeHealth> {
+function verifyNetwork(host: NodeHost, node: NodeObject, expected: NodeHealth, wait: PodWait): Promise<NodeHealth> {
     return withProbePod(host.cluster, node, async (probe) => {
         const started =
             expected[CHECK.address]?.status === "ok" ? await untilPodStarts(host, probe, expected, wait) : {};
@@ -84,13 +90,16 @@ function untilPodStarts(host: NodeHost, probe: ProbePod, expected: NodeHealth, w
             const health = await probe.poll();
             return unmet(expected, health, wait) ?? { done: health };
         },
-        // The status of a pod without a sandbox shows no fault; the log does.
+        // A pod's status does not show why its sandbox failed, so name the pod for the search in k0s's log.
         pods: async () => ({ awaited: [{ name: probe.name, fault: undefined }], ready: [] }),
         advice: () => podAdvice(host, wait, "the node's CNI pod and `kubectl -n kube-system get events`"),
     });
 }
 
-/** Without a baseline, a NetworkPolicy may be why no traffic arrives, so traffic between nodes is awaited only briefly. */
+/**
+ * Waits for the traffic checks. A new node has no baseline to show that traffic between nodes ever worked, and a
+ * NetworkPolicy may block it, so that traffic is awaited only for `ROUTES_TIMEOUT`.
+ */
 async function untilTrafficFlows(
     host: NodeHost,
     probe: ProbePod,
@@ -99,7 +108,7 @@ async function untilTrafficFlows(
 ): Promise<NodeHealth> {
     const { baseline } = host.progress;
     const gracePeriod = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
-    // Other nodes may have joined since a new node's facts were gathered.
+    // For a new node, list the Nodes again: others may have joined since the operation was planned.
     const observed = baseline ? host : { ...host, clusterFacts: { nodes: await host.cluster.kube.nodes() } };
     let isDenied = false;
     const compare = throttled(COMPARISON_PAUSES, async () => {

@@ -66,7 +66,8 @@ async function cleanCluster(
     for (const name of stale.unreached)
         await kube.annotateNode(name, { [MISSED_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
 
-    // With these records, the restored controller counts as the only one although the stack's state still lists the others.
+    // Record the old controllers as removed, so that the restored one counts as the only controller although the Pulumi
+    // state still lists them.
     const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);
     const removed = formerAddresses(plan).map((addresses, index): RemovedController => ({
         addresses,
@@ -83,7 +84,11 @@ async function cleanCluster(
     return { done: stale.unreached };
 }
 
-/** A starting worker gives its node-local load balancer the addresses in its profile, and gets later ones only through that balancer. */
+/**
+ * Waits until the worker profile's ConfigMap lists the restored controller. A starting worker configures its node-local
+ * load balancer from that profile, and receives updates only through that balancer, so stale addresses would cut it
+ * off.
+ */
 export const waitForApiAddress = stage(
     PUBLISHING,
     ({ timeouts }) => timeouts.api,

@@ -28,7 +28,8 @@ const CHECKING = "checking the backup's files";
 const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
 
 /**
- * Records the restored controller's address on the host, so that a concurrent or later restore detects this restore.
+ * Writes a claim to the host: an empty file named after the restored controller's address, by which a concurrent or
+ * later restore detects this one.
  */
 export const claimHost = stage(
     "announcing the restore",
@@ -40,7 +41,7 @@ export const claimHost = stage(
 );
 
 /**
- * Deletes the records of earlier restores onto controllers that are now fenced or lost, so that a later restore ignores
+ * Deletes the claims of earlier restores whose controllers are now fenced or lost, so that a later restore ignores
  * them.
  */
 export async function dropOldClaims(

@@ -15,7 +15,10 @@ import { CHECK_CONTROLLER, type Restoration, untilDone } from "./restoration";
 
 const READING = "reading a Secret";
 
-/** The plan has compared the names of the keys; only the API server can tell whether they decrypt. */
+/**
+ * Reads sample Secrets through the API server. Planning compared only the encryption keys' names, which does not show
+ * that they decrypt the data.
+ */
 export const readSecrets = milestone(
     READING,
     ({ timeouts }) => timeouts.api,
@@ -68,7 +71,8 @@ async function restoredHost(
     deadline: Deadline,
 ): Promise<Host | undefined> {
     if (isRestored(hostFacts, cluster.helperFacts.clusterId)) return target;
-    // Any other helper controller joined after the restore, and has therefore passed this check.
+    // `cluster.helper` is the controller through which the cluster is accessed. If it is not the restored one, it
+    // joined later and has passed this check.
     const marker = await cluster.helper.readFile(MARKER_PATH, deadline);
     return marker?.includes(JSON.stringify(RESTORED_OWNER)) === true ? cluster.helper : undefined;
 }

@@ -54,7 +54,10 @@ export const verifyWorkerPods = milestone(
     },
 );
 
-/** These errors are final and name their cause, so `untilDone` must not retry them. */
+/**
+ * Returns a timeout or command error instead of throwing it, so that `untilDone` does not retry it. Such errors are
+ * final and name their cause.
+ */
 async function failureOf(wait: Promise<void>): Promise<Error | undefined> {
     try {
         await wait;

@@ -5,7 +5,10 @@ import type { Machine } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-/** Lets the next `pulumi up --refresh` skip the wait for hosts that were declared gone. */
+/**
+ * Records on this host which hosts the user has declared permanently lost, so that the next `pulumi up --refresh` does
+ * not wait for them.
+ */
 export const recordLostHosts = stage(
     "recording the lost hosts",
     COMMAND_SECONDS,

@@ -18,7 +18,10 @@ import { CHECK_CONTROLLER, type Restoration, untilDone } from "./restoration";
 const REDIRECTING = "redirecting the worker";
 const DELETING = "deleting the worker's Node";
 
-/** Copies the backup's k0s beside the worker's own: from the restored controller, unless that has another architecture. */
+/**
+ * Prepares a worker's return to the backup's k0s version by placing that binary next to the current one. It is copied
+ * from the restored controller if their architectures match.
+ */
 export async function stageRevert(worker: Machine, { target, inputs, hostFacts, plan }: Restoration): Promise<void> {
     const { version } = plan;
     const source = { host: target, path: inputs.k0s.installPath, version, arch: hostFacts.arch };
@@ -35,7 +38,10 @@ async function installStagedBinary(worker: Machine, { plan }: Restoration, deadl
         await worker.target.moveFile(stagedPath(binary), binary, deadline);
 }
 
-/** Restarts k0s, which leaves the worker's containers and volumes alone, and waits for the new kubelet to renew its Lease. */
+/**
+ * Points the kubelet at the restored API server, restarts k0s, and waits for a Lease renewal. The worker's containers
+ * and volumes are unaffected.
+ */
 export const redirectWorker = milestone(
     REDIRECTING,
     ({ timeouts }) => timeouts.ready,
@@ -90,7 +96,10 @@ function newServerFor(
     return `https://${withPort({ host: externalHost ?? peerAddress, port: apiServerOf(config, peerAddress).port })}`;
 }
 
-/** Runs only once the host has no k0s, so that a pod is never started elsewhere while it still runs there. */
+/**
+ * Must run after k0s is removed from the host. Otherwise the Node's pods could be started elsewhere while they still
+ * run on the host.
+ */
 export const deleteWorkerNode = milestone(
     DELETING,
     ({ timeouts }) => timeouts.api,

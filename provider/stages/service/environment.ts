@@ -39,14 +39,17 @@ export async function planEnvironment(
         back.push({ path, content: (await target.readFile(path, deadline))?.toString("utf8") });
     }
     const wanted = [content, referenceAfter(init, back[1]?.content, content !== undefined)];
-    const isOther = (_: unknown, index: number): boolean => back[index]?.content !== wanted[index];
+    const differs = (_: unknown, index: number): boolean => back[index]?.content !== wanted[index];
     return {
-        change: back.map(({ path }, index) => ({ path, content: wanted[index] })).filter(isOther),
-        back: back.filter(isOther),
+        change: back.map(({ path }, index) => ({ path, content: wanted[index] })).filter(differs),
+        back: back.filter(differs),
     };
 }
 
-/** New files are recorded in the marker first, so that a removal deletes them even after an interruption. */
+/**
+ * Writes the k0s service's environment. New files are first listed in pulumi-mke's state file on the host, so that a
+ * removal deletes them even after an interruption.
+ */
 export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { inputs, held } = operation;
     const { change, back } = await planEnvironment(operation, inputs.environment, deadline);
@@ -55,7 +58,7 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
     const files = change.filter(({ path, content }) => content !== undefined && isOurs(path, back)).map(pathOf);
     await notePut(
         operation,
-        { files, directories: files.map((path) => posix.dirname(path)).filter(isOfDropIns) },
+        { files, directories: files.map((path) => posix.dirname(path)).filter(isDropInDirectory) },
         deadline,
     );
     for (const file of change) await putContent(operation, file, deadline);
@@ -82,6 +85,6 @@ function pathOf({ path }: FileContent): string {
     return path;
 }
 
-function isOfDropIns(directory: string): boolean {
+function isDropInDirectory(directory: string): boolean {
     return directory.endsWith(".service.d");
 }

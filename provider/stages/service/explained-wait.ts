@@ -11,18 +11,25 @@ type Subject = Pick<Installation, "target" | "kind" | "nodeName" | "inputs">;
 /** Milliseconds between two diagnoses. A healthy node is usually up before the first. */
 const PAUSES = { interval: 4000, maxInterval: 15_000 };
 const EVIDENCE_TIMEOUT = 5000;
-/** A kubelet that cannot reach the API logs dozens of lines between two attempts to start a pod. */
+/**
+ * How many log lines are searched. A kubelet that cannot reach the API logs dozens between two attempts to start a pod.
+ */
 const LOG_LINES = 400;
 const DETAILS_SHOWN = 8;
-/** Milliseconds. A healthy k0s logs errors while it starts, so none is quoted earlier. */
+/**
+ * Milliseconds before progress messages quote unrecognised log errors. Even a healthy k0s logs errors while it starts.
+ */
 const USUAL_WAIT = 120_000;
 
 export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"> {
     /** The sentence that ends the advice for a recognised cause. Default: to run `pulumi up` again. */
     readonly retry?: string | undefined;
-    /** For a cause that is not recognised. */
+    /** The error's advice if the cause is not recognised. */
     readonly advice?: () => string;
-    /** Has a deadline of its own, because it is also called after that of the wait. */
+    /**
+     * Reads the awaited pods for the diagnosis. Gets a separate deadline, because it is also called after the wait has
+     * timed out.
+     */
     readonly pods?: (deadline: Deadline) => Promise<PodEvidence | undefined>;
 }
 
@@ -73,7 +80,7 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
     }
 }
 
-/** Neither source is essential: the wait continues without one that fails. */
+/** Diagnoses the delay from k0s's log and the pods' statuses. A failure to read either is ignored. */
 async function findCause(
     { target, kind, nodeName, inputs }: Subject,
     readPods: ExplainedWait<unknown>["pods"],

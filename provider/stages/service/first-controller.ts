@@ -36,7 +36,10 @@ export const recordBootstrap = stage(
     (founder: Founder, deadline: Deadline) => markHost(founder, recordOf(founder), deadline),
 );
 
-/** Without a token file, k0s creates a cluster. The service of an interrupted run is replaced: its flags may be why it failed. */
+/**
+ * Installs the service without a join token file, so that k0s creates a cluster. Replaces a service left by an
+ * interrupted run, whose flags may have caused the failure.
+ */
 export const installFirstService = stage(
     "installing k0s",
     COMMAND_SECONDS,
@@ -100,8 +103,8 @@ async function readClusterId({ inputs }: Founder, deadline: Deadline): Promise<L
 }
 
 /**
- * Makes the service the same as a joined controller's: without etcd data, k0s fails on the placeholder token instead of creating
- * another cluster. The flag matters only at the next start, so k0s is not restarted.
+ * Adds a placeholder join token to the service, as on a joined controller. If the etcd data is ever lost, k0s then
+ * fails instead of creating another cluster. The flag matters only at the next start, so k0s is not restarted.
  */
 export const sealService = stage(
     SEALING,
@@ -131,7 +134,10 @@ export const sealService = stage(
     { startsWithoutEngine: true },
 );
 
-/** Writing the cluster's ID turns the marker from a bootstrap ticket into the record of a nearly complete join. */
+/**
+ * Writes the new cluster's ID to pulumi-mke's state file on the host. This uses up the "ticket", the stack's permission
+ * to bootstrap once: a later run finds a nearly complete join, and does not bootstrap again.
+ */
 export const spendTicket = stage(
     "recording the new cluster",
     COMMAND_SECONDS,

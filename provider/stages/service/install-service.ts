@@ -20,7 +20,10 @@ import { readMkeDefaults } from "../mke/node-defaults";
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
-/** Not a valid token, and recognised by the probe as blank. k0s reads the file only when it must join. */
+/**
+ * Replaces a used join token. The host probe recognises this text as "no token". k0s reads the file only when it must
+ * join.
+ */
 const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
 
 /**
@@ -44,7 +47,10 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
     await retireWithRetries(operation, tokenId, commandDeadline());
 }
 
-/** Retries, because k0s calls the API only once and a joining controller may interrupt it briefly. The join itself has succeeded. */
+/**
+ * Retries, because k0s tries to invalidate a token only once, and the new controller may briefly interrupt the API.
+ * That must not fail a successful join.
+ */
 async function retireWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
         stage: "invalidating the join token",
@@ -63,7 +69,10 @@ async function retireWithRetries(operation: HostOperation, tokenId: string, dead
     });
 }
 
-/** Creates the token on the helper. It is written to a file on the host, never to a command line or a log. */
+/**
+ * Creates the token on an existing controller. The token is only ever written to a file, never to a command line or a
+ * log.
+ */
 function createJoinToken(
     { cluster, kind }: HostOperation,
     deadline: Deadline,
@@ -73,7 +82,10 @@ function createJoinToken(
     return cluster.helper.createJoinToken(request, deadline);
 }
 
-/** Adds the flags that all controllers share, those that etcd needs, and the cloud provider's, which saves a reinstall. */
+/**
+ * Runs `k0s install` with the node's flags, plus those that all controllers share, those that etcd needs on this
+ * architecture, and the cloud provider's, which would otherwise require a reinstall later.
+ */
 export const installService = stage(
     "installing k0s",
     COMMAND_SECONDS,
@@ -90,7 +102,8 @@ export const installService = stage(
             ...cloudProviderFlags({ ...facts, mke: await hasCloudProvider(operation) }),
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
         ];
-        // The guard comes first, because a run that resumes an interrupted join does not change an installed service.
+        // The join guard is a systemd drop-in that keeps a controller from starting a second cluster. Write it first,
+        // because a run that resumes an interrupted join does not change an installed service.
         await writeJoinGuard(operation, deadline);
         await installWith({ ...operation, inputs }, installFlags(inputs, peerAddress, flags), deadline);
         // Log only the names, because values may be secret.

@@ -43,7 +43,10 @@ export interface ReinstallPlan {
     readonly entry: DecideHosts | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
     readonly back: readonly FileContent[];
-    /** For the operation record: all settings that may have been applied since the last successful update. */
+    /**
+     * All settings that may have been applied since the last successful update. Saved on the host, so that a retry can
+     * undo them.
+     */
     readonly settings: readonly NodeSettings[];
     /** Messages for the log. */
     readonly notes: readonly string[];
@@ -59,26 +62,34 @@ export async function planReinstall(
     deadline: Deadline,
 ): Promise<ReinstallPlan | undefined> {
     const record = markerOf(operation.hostFacts)?.operation;
-    const left = record?.kind === "reinstall" ? record : undefined;
+    const interruptedUpdate = record?.kind === "reinstall" ? record : undefined;
     const wanted = settingsOf(operation.inputs);
     const { variables = {}, ...lastGood } = before;
-    const earlier = [lastGood, ...(left?.settings ?? [])];
+    const earlier = [lastGood, ...(interruptedUpdate?.settings ?? [])];
     const unit = await unitChange(operation, earlier, wanted, deadline);
     const config = await configChange(operation, earlier, wanted, unit.args, deadline);
     const environment = await environmentChange(operation, earlier, operation.inputs, deadline);
     const entry = await entryChange(operation, earlier);
-    const isOther = environment.change.length > 0;
-    if (!isOther && [unit.change, config.change, left, entry].every((change) => change === undefined)) return undefined;
-    const settings = [...(left?.settings ?? []), wanted];
+    const changesEnvironment = environment.change.length > 0;
+    if (
+        !changesEnvironment &&
+        [unit.change, config.change, interruptedUpdate, entry].every((change) => change === undefined)
+    )
+        return undefined;
+    const settings = [...(interruptedUpdate?.settings ?? []), wanted];
     const back = { config: config.back, unit: unit.back, environment: environment.back };
     return {
         unit: unit.change,
         config: config.change,
-        environment: isOther,
+        environment: changesEnvironment,
         entry,
-        restart: left?.restart === true || config.change !== undefined || isOther || unit.needsRestart,
+        restart:
+            interruptedUpdate?.restart === true ||
+            config.change !== undefined ||
+            changesEnvironment ||
+            unit.needsRestart,
         back:
-            left === undefined
+            interruptedUpdate === undefined
                 ? [...back.config, ...back.environment, ...back.unit]
                 : await planSettingsRollback(
                       operation,
@@ -95,8 +106,8 @@ export async function planReinstall(
 }
 
 /**
- * Reconstructs the file contents for a rollback from `lastGood`. The current files may be untested ones from a killed
- * run, whose originals are lost. If they were already rolled back, they are used as they are (`found`).
+ * Computes the rollback files from the last working settings, because a killed run may have overwritten the originals
+ * with untested ones. For files that already match `lastGood`, uses their current content (`found`).
  */
 async function planSettingsRollback(
     operation: HostOperation,
@@ -114,7 +125,10 @@ async function planSettingsRollback(
     ];
 }
 
-/** Compares the environment only if the program has changed it, so that an adopted node keeps its own. */
+/**
+ * Plans a change only if the `environment` input has changed, so that a node that was installed by other means and then
+ * adopted keeps its variables.
+ */
 async function environmentChange(
     operation: HostOperation,
     before: readonly NodeSettings[],
@@ -213,12 +227,12 @@ async function configChange(
     const joiner = { helperConfig: cluster.config, address: peerAddress };
     const content = configAfter(own, joiner, configs, k0sConfig);
     const kept = keptByCluster(joiner, configs, k0sConfig);
-    const isNothing = own === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
-    if (content === own || isNothing) return { change: undefined, back: [], kept };
+    const hasNoConfig = own === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
+    if (content === own || hasNoConfig) return { change: undefined, back: [], kept };
     return { change: { path, content }, back: [{ path, content: own }], kept };
 }
 
-/** The parser's own message would quote the file. */
+/** Discards the parser's error, because it may quote secrets from the file. */
 function isYaml(text: string | undefined): boolean {
     try {
         parseK0sYaml(text ?? "");

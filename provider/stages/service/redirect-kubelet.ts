@@ -10,11 +10,11 @@ import { answer, milestone, nothingToDo } from "../stage";
 const STAGE = "redirecting the kubelet";
 
 /**
- * Points a stranded worker at the API server that a new worker would get, and returns whether it did. k0s is stopped first and
- * left stopped, so that an interrupted run never leaves it running with the old address.
+ * Points a worker whose API server (`lost`) is gone at the server that a new worker would get, and returns whether it
+ * did. k0s is stopped first and left stopped, so that an interrupted run never leaves it running with the old address.
  *
- * Only a controller's address is replaced: any other may be the user's load balancer. `listedBefore` holds the stored
- * `cluster.controllers`, which may include a virtual IP, so those addresses are replaced only if they are unreachable.
+ * Only a controller's address is replaced: any other may be the user's load balancer. `listedBefore` is the previous
+ * `cluster.controllers` input. It may include a virtual IP, so its addresses are replaced only if they are unreachable.
  */
 export const redirectKubelet = milestone(
     STAGE,
@@ -42,7 +42,8 @@ export async function planRedirect(
     if (!shareAddress([lost.host], await replaceableAddresses(operation))) {
         const isOpen = (await target.reach(lost.host, lost.port, deadline)) === "open";
         if (isOpen) return undefined;
-        // Node-local load balancing excludes an external load balancer.
+        // With node-local load balancing, the address cannot be an external load balancer: k0s does not support both
+        // together.
         if (!shareAddress([lost.host], listedBefore) && apiAccessOf(cluster.config) !== "node-local")
             throw refusal(operation, lost, "it is not a known controller and may be a load balancer");
     }

@@ -49,8 +49,9 @@ export const rewriteService = milestone(
 );
 
 /**
- * Restores the previous files and restarts k0s, so that a node, and above all the only controller, is not left down. A controller
- * skips the lock check, because the API may be unavailable; its Lease was extended for longer than this takes.
+ * Restores the previous files and restarts k0s, so that a node, and above all the only controller, is not left down. A
+ * controller skips the lock check, because the API may be unavailable; the lock's Lease was extended beforehand to
+ * cover this step.
  */
 export const putBack = milestone(
     "restoring the old settings",

@@ -31,7 +31,7 @@ async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void
     await target.service("stop", kind, deadline);
 }
 
-/** `k0s reset` is best effort, as in the node matrix. Its errors are logged, and its leftovers are cleaned up afterwards. */
+/** Runs `k0s reset`. A non-zero exit code only warns, because `cleanFolders` removes the leftovers afterwards. */
 export const resetHost = milestone(
     "resetting",
     ({ timeouts }) => timeouts.reset,
@@ -54,7 +54,10 @@ export const resetHost = milestone(
     },
 );
 
-/** Removes what `k0s reset` leaves of k0s and pulumi-mke, with the marker last. */
+/**
+ * Removes what `k0s reset` leaves of k0s and pulumi-mke. The marker, pulumi-mke's state file on the host, is deleted
+ * last.
+ */
 export const cleanFolders = stage(
     "cleaning folders",
     ({ timeouts }) => timeouts.reset,
@@ -63,7 +66,8 @@ export const cleanFolders = stage(
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
         const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
         handleReport(machine, "cleaning folders", report);
-        // An upgrade that was refused or failed has not stored `upgrade` in the state.
+        // Do this even without the `upgrade` input: a refused or failed upgrade may leave binaries without that input
+        // reaching the Pulumi state.
         await removeUpgradeFiles(machine, deadline);
         const alsoLeft = await removeManagedFiles(machine, deadline);
         const all = [...left, ...alsoLeft];

@@ -39,7 +39,10 @@ export async function resetScope(machine: Machine, deadline: Deadline): Promise<
     };
 }
 
-/** Undefined if the configuration is missing or damaged, which must not prevent the removal of a broken controller. */
+/**
+ * The files that k0s.yaml refers to. Undefined if k0s.yaml is missing or damaged, which must not prevent the removal of
+ * a broken controller.
+ */
 async function configuredFiles(
     { target, inputs, hostFacts }: Machine,
     path: string,
@@ -71,7 +74,7 @@ export async function requireResettable(machine: Machine): Promise<void> {
     log.line(`the reset will preserve ${report.preserved.join(", ")} in ${PRESERVE_DIRECTORY}`);
 }
 
-/** Logs what a script saved or left alone, and throws if the script had to stop. */
+/** Logs which files the reset or cleanup script preserved or skipped, and throws if the script had to stop. */
 export function handleReport(machine: Machine, stage: string, report: ResetReport): void {
     const { log, inputs } = machine;
     const { preserved, destination = PRESERVE_DIRECTORY, untouched } = report;

@@ -26,12 +26,12 @@ export async function requireServiceStays(
         host: target.address,
         what: `k0s does not stay up (${state.active}, ${state.restarts} restarts)`,
         output: withoutSecrets(journal, inputs),
-        advice: `${whyIn(journal, operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
+        advice: `${adviceFromJournal(journal, operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
     });
 }
 
 /** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
-function whyIn(journal: string, { peerAddress, clusterFacts }: Starting): string {
+function adviceFromJournal(journal: string, { peerAddress, clusterFacts }: Starting): string {
     const others = (clusterFacts?.members ?? [])
         .flatMap(({ peerHosts }) => peerHosts)
         .filter((address) => address !== peerAddress);

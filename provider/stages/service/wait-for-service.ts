@@ -26,7 +26,10 @@ export const waitForService = stage(
     (operation: HostOperation, deadline: Deadline) => untilResponding(operation, {}, deadline),
 );
 
-/** The same wait for a restart whose outcome must be observed, even if the engine has exited. */
+/**
+ * Like `waitForService`, but continues even if the Pulumi engine has exited, for a restart whose outcome must be
+ * observed.
+ */
 export const seeServiceUp = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
@@ -75,7 +78,7 @@ async function requireQuorumWithout(operation: HostOperation, deadline: Deadline
     const { voters, healthy } = countVoters(facts);
     const own = memberAt(facts.members, operation.peerAddress);
     const others = own?.health === "healthy" ? healthy - 1 : healthy;
-    // With two voters any restart interrupts quorum, and this restart is the requested repair.
+    // With one or two voters, every restart interrupts quorum, so refusing would make the repair impossible.
     if (voters <= 2 || others >= majority(voters)) return;
     throw new RefusedError({
         stage: "restarting k0s",

@@ -33,7 +33,7 @@ export const stageUpgrade = milestone(
         const staged = stagedPath(binary);
         const at = (path: string): BinarySource => ({ host: target, path, version: to, arch });
         for (const path of [staged, binary]) {
-            if (await holdsTarget(machine, path, deadline))
+            if (await isWantedBinary(machine, path, deadline))
                 return answer(at(path), nothingToDo(`${path} is already ${to}`));
         }
         const canCopy = source.version === to && source.arch === arch && inputs.k0s.sha256 === undefined;
@@ -53,7 +53,11 @@ export const stageUpgrade = milestone(
     },
 );
 
-async function holdsTarget({ target, inputs: { k0s } }: Machine, path: string, deadline: Deadline): Promise<boolean> {
+async function isWantedBinary(
+    { target, inputs: { k0s } }: Machine,
+    path: string,
+    deadline: Deadline,
+): Promise<boolean> {
     if (k0s.sha256 !== undefined && (await target.sha256(path, deadline)) !== k0s.sha256) return false;
     return (await target.k0sVersion(path, deadline)) === k0s.version;
 }
@@ -78,7 +82,10 @@ export const swapBinary = milestone(
     },
 );
 
-/** An upgrade that is abandoned between the swap and the restart must not take effect at the next reboot. */
+/**
+ * Restores the previous binary if k0s still runs that version. Otherwise an upgrade that was abandoned between the swap
+ * and the restart would take effect at the next reboot.
+ */
 export async function restoreRunningBinary(machine: Machine, deadline: Deadline): Promise<void> {
     const { target, inputs } = machine;
     const binary = binaryOf(machine);

@@ -138,7 +138,8 @@ async function cgroupProblems(host: HostFacts, flags: readonly string[], upgrade
     if (startsRejecting && host.cgroupVersion !== 2 && !skipsPreflight)
         return [`k0s ${to} requires cgroup v2, which the host does not use`];
     if (!crossesMinor(from, to, 35) || !needsCgroupV1Profile(host, flags, to)) return [];
-    // The controllers publish the same profile values for whichever version they run.
+    // The current version's worker profile can stand in for the new one, because k0s publishes the same configured
+    // values for each version.
     const profile = profileIn(flags);
     return cgroupV1Problems(await cluster.kube.mke.workerConfig(profile, cluster.helperFacts.k0sVersion), profile, to);
 }

@@ -17,7 +17,7 @@ interface EtcdUpgrade {
     readonly step: EtcdStep;
     /** Hosts that may be controllers. Those that are not members are ignored. */
     readonly hosts: readonly HostView[];
-    /** No controller runs the new version yet, so every member should be among `hosts`. */
+    /** This is the first controller to be upgraded, so a warning names any etcd member that could not be checked. */
     readonly isFirst: boolean;
 }
 

@@ -30,14 +30,20 @@ export function bundleReceiver(machine: Machine): Installation | undefined {
     };
 }
 
-/** The k0s binary, if it is running its own containerd. A stopped k0s imports its bundles when it starts. */
+/**
+ * Returns the path of k0s if it is running its bundled containerd. Otherwise there is no import to wait for: a stopped
+ * k0s imports its bundles when it starts.
+ */
 export function containerdBinary({ inputs, kind, hostFacts: { units, status } }: Machine): string | undefined {
     const [binary, ...flags] = units[kind]?.args ?? [];
     const isOwn = runsWorkloads({ inputs }) && flagValue(flags, "--cri-socket") === undefined;
     return isOwn && status.state === "answers" ? binary : undefined;
 }
 
-/** k0s only logs a bundle that it cannot import, so containerd's image labels are the evidence. */
+/**
+ * Waits until containerd's image labels show every bundle as imported. k0s itself reports a failed import only in its
+ * log.
+ */
 export const waitForImport = milestone(
     IMPORTING,
     ({ timeouts }) => timeouts.ready,

@@ -24,8 +24,8 @@ export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
 }
 
 /**
- * Records the upgrade in the host's marker file, so that a later run can resume it. For a controller, also sets the
- * cluster annotation that permits controllers to run different versions.
+ * Records the upgrade in pulumi-mke's state file on the host, so that a later run can resume it. For a controller, also
+ * sets the cluster annotation that permits controllers to run different versions.
  */
 export const recordUpgrade = stage(
     "recording the upgrade",
@@ -112,8 +112,8 @@ export async function releaseUpgradeRecord(
     if (record === undefined) return;
     const members = clusterFacts.members.filter(({ id }) => id !== removed?.id);
     const [version, ...others] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
-    // A worker does not hold the control plane's lock. If all controllers still run the old version, the first may be
-    // about to restart, so the annotation must stay.
+    // A worker's update does not hold the control plane's lock, so a controller's upgrade may be starting concurrently.
+    // Keep the annotation while the controllers all run the old version.
     const mayBeStarting = kind === "worker" && version !== record.versions.at(-1);
     if (others.length === 0 && !mayBeStarting) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
 }

@@ -35,8 +35,9 @@ export async function readOrigin(
 }
 
 /**
- * A rollback across minor versions is safe only if the new version never ran. In that case this stops k0s, checks again
- * and leaves it stopped: the service manager keeps restarting a failed k0s, which could succeed at any time.
+ * A rollback across minor versions is safe only if the new version never ran. Verifies that, stops k0s and verifies it
+ * again, because the service manager keeps restarting a failed k0s, which could succeed at any time. Leaves k0s stopped
+ * if the check passes.
  */
 export const secureRollback = stage(
     "checking that the rollback is safe",

@@ -15,7 +15,7 @@ import type { HostOperation, Machine } from "../operation";
 import { commandDeadline } from "../timing";
 import { containerdBinary } from "./image-bundles";
 
-/** Called for the first controller only. */
+/** Logs the cluster-wide warnings. Called only for the first controller that is upgraded. */
 export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {
     warn(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
     warn(operation, kubeletSkewWarning(operation, change));

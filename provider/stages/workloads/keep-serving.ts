@@ -37,7 +37,10 @@ export const moveReplicas = stage(
             nodes: operation.clusterFacts.nodes,
             needsRoom: isRequired && handover?.kind === "replacement",
         };
-        /** Returns false if there is nothing to wait for. If an eviction is refused, the drain deals with that. */
+        /**
+         * Evicts all but one of the workload's Ready pods. Returns false if there is nothing to wait for, or if an
+         * eviction is refused, which is left to the drain.
+         */
         const move = async (workload: ObservedWorkload): Promise<boolean> => {
             const last = lastServingPod(withSettledPods(workload, kube.now(), evicting), evicting, drained);
             const others = last === undefined ? [] : readyPods(workload).filter((pod) => pod.uid !== last.uid);

@@ -10,10 +10,10 @@ import {
     type WorkloadPod,
 } from "../../model/workloads";
 
-/** More concurrent requests would delay those that renew the locks. */
+/** Limits concurrent API requests, so that they do not delay the renewal of pulumi-mke's lock Leases. */
 const CONCURRENCY = 8;
 
-/** Reads workloads and their pods. It remembers only which workload each ReplicaSet belongs to. */
+/** Reads workloads and their pods. Caches only the owner of each ReplicaSet. */
 export class WorkloadReader {
     private readonly replicaSets = new Map<string, ScalableObject | undefined>();
     private readonly queue = new Queue(CONCURRENCY);

@@ -33,7 +33,10 @@ export async function evictablePods(kube: Kube, nodeName: string, settings: Drai
     return uids.size === 0 ? [] : (await kube.workloads.podsOn(nodeName)).filter(({ uid }) => uids.has(uid));
 }
 
-/** Returns undefined if no workload has to be awaited, as for a broken node and in `destroy`. */
+/**
+ * Saves and returns the note. Returns undefined if no workload has to be awaited, for example on a broken node or in
+ * `pulumi destroy`.
+ */
 export const noteWorkloads = stage(
     "noting the workloads",
     ({ timeouts }) => timeouts.api,
@@ -124,8 +127,8 @@ export async function awaitReverted(operation: Operation): Promise<void> {
 }
 
 /**
- * Once a node is in service: waits for the workloads of its own drain, or of its predecessor's in a delete-first replacement. Unless
- * `isRequired`, those that do not recover only cause a warning.
+ * Once a node is in service, waits for the workloads that were drained from it, or from a node that it replaces and
+ * that was deleted first. Unless `isRequired`, workloads that do not recover only cause a warning.
  */
 export async function awaitReturn(operation: Operation, isRequired: boolean): Promise<void> {
     const {
@@ -144,8 +147,8 @@ export async function awaitReturn(operation: Operation, isRequired: boolean): Pr
 }
 
 /**
- * At the end of a join, waits for the workloads of the node that it replaces. The rebuild of a broken node only warns,
- * because its workloads may need another node that is down.
+ * At the end of a join, waits for the workloads of the replaced node. If a broken node has rejoined ("rebuilt"),
+ * failures only warn, because its workloads may need another node that is down.
  */
 export function awaitPredecessor(operation: Operation): Promise<void> {
     return awaitReturn(operation, operation.progress.origin !== "rebuilt");

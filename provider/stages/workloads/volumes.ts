@@ -140,7 +140,10 @@ function howToKeep(volumes: readonly Stranded[], canResynchronise: boolean): str
     return `Move the data and delete the claim, or revert the change.${canResynchronise ? resynchronise : ""}`;
 }
 
-/** The volumes whose data no peer could restore. An interrupted drain may have evicted a volume's pod already. */
+/**
+ * The volumes whose data no other replica could restore. A volume's pod is searched for in its namespace if an
+ * interrupted drain has already evicted it.
+ */
 async function withoutPeers({ workloads }: Kube, stranded: readonly Stranded[]): Promise<Stranded[]> {
     const [reader, lost] = [new WorkloadReader(workloads), stranded.map(({ claim }) => claim)];
     const checks = stranded.map(async (volume) => {
