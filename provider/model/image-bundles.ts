@@ -21,14 +21,16 @@ export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">
 }
 
 /**
- * The checksums of bundles whose content is not in the previous inputs under any path. Empty if there were no previous
- * bundles, or if one of their checksums is unknown.
+ * The checksums of the bundles that replace previous ones. Empty if a previous checksum is unknown, or if more bundles are
+ * added than removed: from `{new}` in a deferred upgrade to `{old, new}`, the added bundle is the running version's.
  */
 export function newBundleSums(inputs: NodeInputs, previous: NodeInputs): string[] {
     const known = Object.values(bundlesOf(previous)).map(wantedSum);
-    if (known.length === 0 || known.includes(undefined)) return [];
+    if (known.includes(undefined)) return [];
     const sums = Object.values(bundlesOf(inputs)).flatMap((file) => wantedSum(file) ?? []);
-    return sums.filter((sum) => !known.includes(sum));
+    const added = sums.filter((sum) => !known.includes(sum));
+    const removed = known.filter((sum = "") => !sums.includes(sum));
+    return added.length <= removed.length ? added : [];
 }
 
 /**

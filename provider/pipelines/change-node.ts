@@ -30,7 +30,6 @@ import { waitForRestarted } from "./restart";
 import {
     dropFilesExcept,
     giveUpLeadership,
-    removeOldBundles,
     removeOldDropIns,
     rollBackUpgrade,
     switchVersion,
@@ -115,11 +114,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
     if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, stopped);
     return (
         upgrade?.restart && [
-            step(switchVersion, {
-                changes,
-                stopped,
-                replaceBinary: [step(swapBinary, upgrade), step(removeOldBundles, changes)],
-            }),
+            step(switchVersion, { changes, stopped, replaceBinary: step(swapBinary, upgrade) }),
             step(verifySwitched, upgrade),
         ]
     );

@@ -1,6 +1,5 @@
 import type { Rollback } from "../decide/plans/plan-rollback";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
-import { isBundle } from "../model/image-bundles";
 import type { NodeInputs } from "../model/inputs";
 import { isContainerdDropIn } from "../model/upgrade";
 import { relabelSelinux } from "../stages/files/label-selinux";
@@ -57,15 +56,6 @@ export const switchVersion = pipeline((operation: HostOperation, { changes, repl
  */
 export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
     step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
-);
-
-/**
- * Removes obsolete image bundles between the swap of the binary and the restart, because k0s imports every bundle
- * before it starts the kubelet. The images stay in containerd.
- */
-export const removeOldBundles = pipeline(
-    ({ inputs }: HostOperation, changes: FileChanges) =>
-        changes.files && step(dropFilesExcept, changes, (path) => !isBundle(path, inputs)),
 );
 
 /**

@@ -5,6 +5,7 @@ import type { ClusterConnection } from "../../provider/cluster/controller";
 import { firstUsable, type Inspected } from "../../provider/cluster/first-usable";
 import { LostHostError, unlessLost } from "../../provider/cluster/lost-hosts";
 import { type Condition, describeOutage } from "../../provider/cluster/outage";
+import { adviceText } from "../../provider/basics/errors";
 
 const never = <T>(): Promise<T> => new Promise(() => undefined);
 
@@ -17,7 +18,7 @@ describe("the description of an outage", () => {
             votersWithoutLeader: index === conditions.length - 1 ? voters : undefined,
         }));
         const outage = describeOutage(states);
-        return outage === undefined ? "" : `${outage.what}\n${outage.advice}`;
+        return outage === undefined ? "" : `${outage.what}\n${adviceText(outage.advice)}`;
     }
     const ALL = ["c1", "c2", "c3"];
 

@@ -51,7 +51,7 @@ describe("image bundles in an upgrade", function () {
         ["a new name", "b.tar"],
         ["the old name", "a.tar"],
     ] as const) {
-        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node restarts`, async () => {
+        it(`copies a bundle with ${title} to every node first, and keeps the old one until that node is upgraded`, async () => {
             const inputs = { ...(await start()), ...bundle(name, "new") };
             const atRestart: unknown[] = [];
             world.sim.onEvent((event) => {
@@ -63,8 +63,8 @@ describe("image bundles in an upgrade", function () {
 
             const both = ["new", "old"];
             assert.deepEqual(atRestart, [
+                [both, both],
                 [["new"], both],
-                [["new"], ["new"]],
             ]);
             assert.deepEqual(imagesOn("w1"), ["new"]);
             for (const node of ["c1", "w1"] as const)
@@ -81,7 +81,7 @@ describe("image bundles in an upgrade", function () {
             );
         });
 
-        it(`copies the old bundle again before it rolls back an upgrade with a bundle of ${title}`, async () => {
+        it(`still has the old bundle when it rolls back an upgrade with a bundle of ${title}`, async () => {
             const target = await start();
             const { sim } = world;
             await update("c1", target);
@@ -94,7 +94,7 @@ describe("image bundles in an upgrade", function () {
                     return error.message.includes("ErrImageNeverPull");
                 },
             );
-            assert.deepEqual(imagesOn("w1"), ["new"]);
+            assert.deepEqual(imagesOn("w1"), ["new", "old"]);
 
             sim.find("w1").missingImages.clear();
             const hadOldBundle: boolean[] = [];
@@ -112,6 +112,15 @@ describe("image bundles in an upgrade", function () {
 
     it("keeps a bundle in the backup that the upgrade only renames", async () => {
         await updateController({ ...(await start()), ...bundle("b.tar", "old") });
+        assert.deepEqual(
+            world.sim.events.flatMap(({ values }) => values?.["NEW_BUNDLES"] ?? []),
+            [""],
+        );
+    });
+
+    it("keeps a bundle in the backup that replaces none, because it may be the running version's", async () => {
+        const files = { [`${IMAGES}/a.tar`]: { content: "old" }, [`${IMAGES}/b.tar`]: { content: "other" } };
+        await updateController({ ...(await start()), files });
         assert.deepEqual(
             world.sim.events.flatMap(({ values }) => values?.["NEW_BUNDLES"] ?? []),
             [""],
