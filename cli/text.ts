@@ -103,7 +103,7 @@ export function operationsOf({
     update,
     delete: remove,
     scenario,
-}: HostReport): [name: string, foresight: DryRunResult][] {
+}: HostReport): [name: string, result: DryRunResult][] {
     const all = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
     const plain = (plan: DryRunResult): DryRunResult =>
         "refused" in plan && scenario !== undefined
@@ -112,18 +112,18 @@ export function operationsOf({
                   refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`),
               }
             : plan;
-    return all.flatMap(([name, foresight]) => (foresight === undefined ? [] : [[name, plain(foresight)]]));
+    return all.flatMap(([name, result]) => (result === undefined ? [] : [[name, plain(result)]]));
 }
 
-function formatPlan(name: string, foresight: DryRunResult, withSteps: boolean): string[] {
-    if ("refused" in foresight) {
-        const { refused, evidence, advice, topic } = foresight;
+function formatPlan(name: string, result: DryRunResult, withSteps: boolean): string[] {
+    if ("refused" in result) {
+        const { refused, evidence, advice, topic } = result;
         if (name === "delete" && !withSteps)
             return [`${name}: refused, ${refused}${topic === undefined ? "" : ` (explain ${topic})`}`];
         const runbook = topic === undefined ? [] : [`Runbook: npx --no-install pulumi-mke explain ${topic}`];
         return [`${name}: refused, ${refused}`, ...indented([...evidence, ...(advice ? [advice] : []), ...runbook])];
     }
-    const { does, steps, notes } = foresight;
+    const { does, steps, notes } = result;
     const numbered = withSteps ? steps.map((step, i) => `${i + 1}. ${step}`) : [];
     return [`${name}: ${does}`, ...indented([...notes, ...numbered])];
 }

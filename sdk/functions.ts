@@ -118,8 +118,8 @@ const load = () => require("../provider/inspect") as typeof import("../provider/
 async function clusterOf(args: object): Promise<ClusterReport | undefined> {
     const name = "getCluster";
     if (isMocked()) return (await mocked(name, args)) as ClusterReport | undefined;
-    const { clusterInputs, lookAtCluster } = load();
-    return withPlainErrors(async () => lookAtCluster(clusterInputs(args as Bag), queryOptions(name)));
+    const { clusterInputs, queryCluster } = load();
+    return withPlainErrors(async () => queryCluster(clusterInputs(args as Bag), queryOptions(name)));
 }
 
 async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {

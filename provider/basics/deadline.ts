@@ -61,7 +61,7 @@ export interface WaitOptions<T> {
      * Polls once. `done` completes the wait. Otherwise `seen` describes the current state, for the log and the timeout
      * error.
      */
-    readonly look: () => Promise<Look<T>>;
+    readonly poll: () => Promise<PollResult<T>>;
     readonly advice?: Advice;
     /** Section of `docs/runbook.md`, for the error. */
     readonly topic?: Topic;
@@ -76,7 +76,7 @@ export interface WaitOptions<T> {
 }
 
 /** The result of one poll. `topic`: the runbook section for the timeout error, unless the wait specifies its own. */
-export type Look<T> = { readonly done: T } | { readonly seen: string; readonly topic?: Topic | undefined };
+export type PollResult<T> = { readonly done: T } | { readonly seen: string; readonly topic?: Topic | undefined };
 
 /**
  * Polls until the result is `done`. A retryable error counts as "not yet"; a lost lock or any other error aborts the
@@ -89,10 +89,10 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     let last: LastSeen = {};
     for (;;) {
         const pollStartedAt = performance.now();
-        const look = await pollOnce(options.look);
-        if ("done" in look) return look.done;
-        if ("seen" in look) last = { found: look.seen, topic: look.topic };
-        else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: look.failed };
+        const poll = await pollOnce(options.poll);
+        if ("done" in poll) return poll.done;
+        if ("seen" in poll) last = { found: poll.seen, topic: poll.topic };
+        else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: poll.failed };
         deadline.tell(describeLastSeen(last));
         if (deadline.expired) throw timedOut(options, last);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
@@ -145,9 +145,9 @@ function describeLastSeen({ found, failed }: LastSeen): string {
     return failed === undefined ? found : `${found}; then a check failed: ${firstLine(failed)}`;
 }
 
-async function pollOnce<T>(look: () => Promise<Look<T>>): Promise<Look<T> | { readonly failed: string }> {
+async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: string }> {
     try {
-        return await look();
+        return await poll();
     } catch (error) {
         if (isRetryable(error)) return { failed: messageOf(error) };
         throw error;

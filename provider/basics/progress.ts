@@ -38,7 +38,7 @@ export function seldom(now: () => number = () => performance.now()): () => boole
  *
  * The action reports that state through the deadline that it receives. `first`: milliseconds until the first line.
  */
-export async function tellingProgress<T>(
+export async function withProgressLog<T>(
     log: Log,
     name: string,
     deadline: Deadline,

@@ -20,7 +20,7 @@ interface SharedDownload {
 const downloadsByHelper = new WeakMap<Host, Map<string, SharedDownload>>();
 
 /** Copies a file from the helper. Concurrent callers share one download, so that ten joins load the controller no more than one does. */
-export async function copyLent(
+export async function copyFromHelper(
     helper: Host,
     path: string,
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },

@@ -90,7 +90,7 @@ class SharedController {
     }
 
     /** Shares a probe that is already in progress. Only for read-only callers. */
-    async glanceAt(runProbe: () => Promise<HostFacts>): Promise<HostFacts> {
+    async probeShared(runProbe: () => Promise<HostFacts>): Promise<HostFacts> {
         if (this.sharedProbe !== undefined) return this.sharedProbe.catch(runProbe);
         this.sharedProbe = runProbe();
         try {
@@ -181,7 +181,7 @@ class SharedController {
         const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
         const isReadOnly = requests.every(({ onlyToRead }) => onlyToRead);
         const prefetching = this.readAhead(host, deadline);
-        const facts = await (isReadOnly ? this.glanceAt(runProbe) : runProbe()).catch((error: unknown) => {
+        const facts = await (isReadOnly ? this.probeShared(runProbe) : runProbe()).catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
             throw asAwayError(error);
         });
@@ -252,12 +252,12 @@ export function findController(
 }
 
 /** Runs the probe, or shares one in progress. In a refresh, a controller is probed both as a node and as the helper of other nodes. */
-export function glanceAt(
+export function probeShared(
     asked: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,
     runProbe: () => Promise<HostFacts>,
 ): Promise<HostFacts> {
-    return sharedController(asked, openHost).glanceAt(runProbe);
+    return sharedController(asked, openHost).probeShared(runProbe);
 }
 
 function sharedController(

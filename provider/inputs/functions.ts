@@ -8,14 +8,14 @@ import { NODE_FIELDS } from "./schema";
 import { bool, type Fields, list, number, object, quote, type Shape, text } from "./shape";
 
 /** The validated arguments that `getCluster` and `getKubeconfig` share. */
-export interface LookInputs {
+export interface QueryInputs {
     /** Every controller has its `connection` filled in. */
     readonly cluster: ClusterInputs;
     /** Timeout of the whole call in seconds. */
     readonly timeout: number;
 }
 
-export interface KubeconfigInputs extends LookInputs {
+export interface KubeconfigInputs extends QueryInputs {
     /** URL of the API server. */
     readonly server?: string;
     readonly tlsServerName?: string;
@@ -28,7 +28,7 @@ export interface KubeconfigInputs extends LookInputs {
     readonly expiresAfter: number;
 }
 
-export interface ClusterLookInputs extends LookInputs {
+export interface ClusterQueryInputs extends QueryInputs {
     /** Return undefined instead of failing if the cluster cannot be queried. */
     readonly optional: boolean;
 }
@@ -59,8 +59,8 @@ const SHAPES = {
     }),
 } as const satisfies Readonly<Record<string, Shape>>;
 
-export function clusterInputs(given: Bag): ClusterLookInputs {
-    return checked("getCluster", given) as unknown as ClusterLookInputs;
+export function clusterInputs(given: Bag): ClusterQueryInputs {
+    return checked("getCluster", given) as unknown as ClusterQueryInputs;
 }
 
 export function kubeconfigInputs(given: Bag): KubeconfigInputs {

@@ -1,12 +1,12 @@
 import { prefixedLog } from "../basics/log";
-import type { LookInputs } from "../inputs/functions";
+import type { QueryInputs } from "../inputs/functions";
 import type { BackupInputs } from "../model/inputs";
 import { backUpToDirectory, describeArchive } from "../stages/membership/backup-archive";
 import { type Caller, throughCluster } from "./way";
 
 /** Backs up a cluster into a local directory. Returns a description of the archive, with its path and size. */
 export function backUpCluster(
-    inputs: LookInputs,
+    inputs: QueryInputs,
     backup: BackupInputs & { readonly directory: string },
     caller: Caller,
 ): Promise<string> {

@@ -1,7 +1,7 @@
 import { MkeError } from "../basics/errors";
 import { allPrintable } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
-import type { ClusterLookInputs } from "../inputs/functions";
+import type { ClusterQueryInputs } from "../inputs/functions";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock";
 import { type ClusterReport, reportOf } from "./report";
 import { type Caller, throughCluster } from "./way";
@@ -10,7 +10,7 @@ import { type Caller, throughCluster } from "./way";
  * Reports the cluster's current state, and changes nothing. With `inputs.optional`, returns undefined instead of
  * failing if the cluster cannot be read.
  */
-export async function lookAtCluster(inputs: ClusterLookInputs, caller: Caller): Promise<ClusterReport | undefined> {
+export async function queryCluster(inputs: ClusterQueryInputs, caller: Caller): Promise<ClusterReport | undefined> {
     try {
         return await throughCluster(inputs, caller, async (cluster, deadline) => {
             const { kube, etcd } = cluster;

@@ -16,7 +16,7 @@ import { checkGuards } from "../decide/plans/guards";
 import { isSpaceAlarm } from "../decide/plans/plan-defrag";
 import { refusedBy } from "../decide/plans/refusal";
 import { isNearlyFull } from "../decide/state/warnings";
-import type { LookInputs } from "../inputs/functions";
+import type { QueryInputs } from "../inputs/functions";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { locksIn } from "../lock/peek";
 import { DEFRAGMENTING, defragmentMembers, type DefragReport, type MemberAccess } from "../stages/defragment";
@@ -35,7 +35,7 @@ const LEASE_MARGIN_SECONDS = 120;
 const CONNECT_SECONDS = 20;
 
 /** `seconds`: the time limit for each member. */
-export function defragCluster(inputs: LookInputs, seconds: number, caller: Caller): Promise<DefragReport> {
+export function defragCluster(inputs: QueryInputs, seconds: number, caller: Caller): Promise<DefragReport> {
     const log = prefixedLog(caller.name, caller.tell);
     return throughCluster(inputs, { ...caller, changes: true }, async (cluster) => {
         const { kube, etcd, helperFacts } = cluster;
@@ -87,7 +87,7 @@ async function requireNoHolder({ kube }: ClusterConnection): Promise<void> {
 
 /** etcd listens for clients on loopback only, so each member is reached through its own host. */
 async function connectMembers(
-    { cluster: { controllers } }: LookInputs,
+    { cluster: { controllers } }: QueryInputs,
     cluster: ClusterConnection,
     log: Log,
 ): Promise<[MemberAccess, ...MemberAccess[]]> {

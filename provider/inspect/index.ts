@@ -1,6 +1,6 @@
 /** Cluster queries behind the functions that a program calls outside any resource. Nothing here imports Pulumi. */
 export { clusterInputs, kubeconfigInputs } from "../inputs/functions";
-export { lookAtCluster } from "./cluster";
+export { queryCluster } from "./cluster";
 export { kubeconfigOf } from "./kubeconfig";
 export { awaitsController } from "./pending";
 export { withPinnedServer } from "./pinned-server";

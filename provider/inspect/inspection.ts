@@ -10,7 +10,7 @@ import type { NodeInputs } from "../model/inputs";
 import { dryRun } from "../operations/dry-run";
 import { Run } from "../run/run";
 import { type FoundOutputs, inputsOf } from "../state/outputs";
-import { lookAtCluster } from "./cluster";
+import { queryCluster } from "./cluster";
 import { type HostReport, hostReportOf, unknownHost } from "./host-report";
 import type { ClusterReport } from "./report";
 import type { StackNode } from "./stack";
@@ -107,7 +107,7 @@ function clustersOf(subjects: readonly Subject[]): Bag[] {
 async function inspectCluster(cluster: Bag, timeout: number): Promise<Inspection["clusters"][number]> {
     try {
         const inputs = clusterInputs({ cluster, timeout });
-        const found = await lookAtCluster({ ...inputs, optional: false }, { name: "cluster" });
+        const found = await queryCluster({ ...inputs, optional: false }, { name: "cluster" });
         return found ?? { error: "no controller is reachable" };
     } catch (error) {
         return { error: messageOf(error) };

@@ -2,10 +2,10 @@ import { newHosts } from "../adapters/ssh/pool";
 import { Deadline, waitFor } from "../basics/deadline";
 import { defined } from "../basics/defined";
 import { prefixedLog } from "../basics/log";
-import { tellingProgress } from "../basics/progress";
+import { withProgressLog } from "../basics/progress";
 import { FINDING_HELPER } from "../cluster/agreement";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
-import type { LookInputs } from "../inputs/functions";
+import type { QueryInputs } from "../inputs/functions";
 
 /** Options of the caller. `name` prefixes its log lines, and `tell` receives them (default: standard output). */
 export interface Caller {
@@ -33,7 +33,7 @@ let runningActions = 0;
  * are closed when the last running action ends, so that they do not keep the process alive.
  */
 export async function throughCluster<T>(
-    { cluster: { controllers, id, caFingerprint }, timeout }: LookInputs,
+    { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
     { name, tell, patient = false, changes = false }: Caller,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
@@ -45,10 +45,10 @@ export async function throughCluster<T>(
     const limit = Deadline.afterSeconds(timeout, "timeout");
     runningActions += 1;
     try {
-        return await tellingProgress(log, "inspecting the cluster", limit, async (deadline) => {
+        return await withProgressLog(log, "inspecting the cluster", limit, async (deadline) => {
             const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
-            const look = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
-            const cluster = await (patient ? waitFor({ stage: FINDING_HELPER, deadline, look }) : connect());
+            const poll = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
+            const cluster = await (patient ? waitFor({ stage: FINDING_HELPER, deadline, poll }) : connect());
             return action(cluster, deadline).finally(() => cluster.close());
         });
     } finally {

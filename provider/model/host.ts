@@ -173,14 +173,14 @@ export interface HostMarker {
      */
     readonly files?: Readonly<Record<string, string>>;
     /** What pulumi-mke created on the host besides k0s. Each item is recorded before it is created. */
-    readonly put?: PutOnHost;
+    readonly put?: CreatedOnHost;
     readonly maintenance?: MaintenanceRecord;
     /** The node's health before a change. Kept until the node passes the same checks again (safety.md 36). */
     readonly baseline?: NodeHealth;
 }
 
 /** Items that pulumi-mke created on a host, and deletes when it removes the node (safety.md 15). */
-export interface PutOnHost {
+export interface CreatedOnHost {
     /** Paths of files that did not exist before. */
     readonly files: readonly string[];
     /** Directories that were created for those files. */

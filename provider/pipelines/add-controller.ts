@@ -11,7 +11,7 @@ import { installService, startService, withJoinToken } from "../stages/service/i
 import { waitForVoter } from "../stages/membership/join-etcd";
 import { markJoined } from "../stages/node/mark-node";
 import { proveJoinable } from "../stages/checks/baseline";
-import { proveLock, shortenLock, stretchLock } from "../stages/prove-lock";
+import { proveLock, shortenLock, lengthenLock } from "../stages/prove-lock";
 import { recordJoin } from "../stages/record-operation";
 import { putFiles } from "../stages/files/program-files";
 import { stageBinary } from "../stages/files/stage-binary";
@@ -59,7 +59,7 @@ export const addController = pipeline(
             labelSelinux,
             writeConfiguration,
             writeInitialEnvironment,
-            stretchLock,
+            lengthenLock,
             around(withJoinToken, [
                 installService,
                 step(setFileOwners, files),
@@ -81,7 +81,7 @@ export const continueController = pipeline((operation: HostOperation, own: Membe
     return [
         () => (operation.progress.memberId = own.id),
         upgrade && step(permitMixedVersions, upgrade.to),
-        stretchLock,
+        lengthenLock,
         startService,
         memberId.from(waitForVoter, others),
         step(finishJoin, memberId, upgrade),

@@ -8,7 +8,7 @@ import { proveLock } from "../stages/prove-lock";
 import { recordJoin } from "../stages/record-operation";
 import { putFiles } from "../stages/files/program-files";
 import { stageBinary } from "../stages/files/stage-binary";
-import { seeNodeJoin, waitForNode } from "../stages/node/wait-for-node";
+import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
 import { checkBeforeJoin } from "./before-join";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
@@ -30,7 +30,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     stageBinary,
     labelSelinux,
     writeInitialEnvironment,
-    around(withJoinToken, [installService, startService, seeNodeJoin, proveLock, uncordonNode]),
+    around(withJoinToken, [installService, startService, waitForJoiningNode, proveLock, uncordonNode]),
     finishJoin,
 ]);
 

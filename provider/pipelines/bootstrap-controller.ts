@@ -8,7 +8,7 @@ import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
 import { writeInitialEnvironment, writeEnvironment } from "../stages/service/environment";
 import {
-    type Founder,
+    type BootstrapNode,
     installFirstService,
     recordBootstrap,
     sealService,
@@ -31,13 +31,13 @@ interface Callbacks {
 
 /** Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). */
 export const bootstrapController = pipeline(
-    ({ hostFacts, version, keepsRunning }: Founder, { confirm, onStarted }: Callbacks) => {
+    ({ hostFacts, version, keepsRunning }: BootstrapNode, { confirm, onStarted }: Callbacks) => {
         const clusterId = new Result(NO_CLUSTER_YET);
         return [
             !keepsRunning && [
                 checkFiles,
                 runBeforeAdd,
-                (founder: Founder) => followRename({ ...founder, mayRename: true }),
+                (bootstrapNode: BootstrapNode) => followRename({ ...bootstrapNode, mayRename: true }),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 putFiles,

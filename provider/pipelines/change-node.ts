@@ -17,7 +17,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { noteSettings } from "../stages/record-operation";
-import { foreseeReinstall } from "../stages/service/foresee-reinstall";
+import { dryRunReinstall } from "../stages/service/foresee-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
@@ -97,7 +97,7 @@ const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
 
 /** An earlier change may have replaced the files or the binary that the settings were checked against. */
 function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
-    return settings && reinstall.from(foreseeReinstall, settings);
+    return settings && reinstall.from(dryRunReinstall, settings);
 }
 
 /**

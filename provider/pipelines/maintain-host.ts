@@ -3,7 +3,7 @@ import { checkCordon, probeAgain, readNodesAgain } from "../stages/maintenance/f
 import { decideReboot, rebootHost, waitForBoot } from "../stages/maintenance/reboot";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
-import { stretchLock } from "../stages/prove-lock";
+import { lengthenLock } from "../stages/prove-lock";
 import { JOIN_LEASE_SECONDS } from "../stages/timing";
 import { drain } from "./drain";
 import { pipeline, Result, type Steps } from "./pipeline";
@@ -55,5 +55,5 @@ async function extendLock(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts, inputs } = operation;
     const { timeout = 0, rebootTimeout = 0 } = inputs.maintenance ?? {};
     if (kind === "controller" && clusterFacts.members.length <= 2)
-        await stretchLock(operation, Math.ceil(JOIN_LEASE_SECONDS + Math.max(timeout, rebootTimeout)));
+        await lengthenLock(operation, Math.ceil(JOIN_LEASE_SECONDS + Math.max(timeout, rebootTimeout)));
 }

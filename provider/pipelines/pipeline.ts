@@ -1,4 +1,4 @@
-import { bothEnd } from "../basics/both-end";
+import { settleAll } from "../basics/settle-all";
 import { type Action, action } from "../stages/stage";
 
 /**
@@ -92,7 +92,7 @@ export function on<On>(subject: On | undefined, steps: Steps<NoInfer<On>>): Step
 /** Runs the branches concurrently, and waits for all of them even if one fails. */
 export function concurrently<On>(...branches: readonly Steps<On>[]): Action<On> {
     return action(
-        (operation: On) => bothEnd(...branches.map((branch) => execute(operation, branch))),
+        (operation: On) => settleAll(...branches.map((branch) => execute(operation, branch))),
         (operation) => titlesOf(operation, branches),
     );
 }

@@ -1,5 +1,5 @@
 import type { HostView } from "../adapters/host";
-import { bothEnd } from "../basics/both-end";
+import { settleAll } from "../basics/settle-all";
 import { MkeError, reasonOf, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
@@ -138,7 +138,7 @@ function onEach(
             machine.log.line(`cannot be upgraded: ${error.details.what}`, "quiet");
             throw error;
         });
-    return () => bothEnd(...dependents.map((dependent) => queue.run(() => run(dependent))));
+    return () => settleAll(...dependents.map((dependent) => queue.run(() => run(dependent))));
 }
 
 export function warnNotPrepared(log: Log, why: string): void {

@@ -1,5 +1,5 @@
 import { markerOf } from "../decide/state/identity";
-import type { Mending, RepairAction } from "../decide/tables/mending";
+import type { RepairKind, RepairAction } from "../decide/tables/mending";
 import { memberAt } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
 import { takeBaseline } from "../stages/health/baseline";
@@ -21,7 +21,7 @@ import { returnToService } from "./return-to-service";
  * Adopts an existing node: starts it if necessary, and records its owner in the marker file on the host. Never resets
  * or removes the node (safety.md 13).
  */
-export const reconcileNode = pipeline((operation: HostOperation, action: Mending) => [
+export const reconcileNode = pipeline((operation: HostOperation, action: RepairKind) => [
     startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
     step(repairNode, action),
     // Do not save this baseline (the health checks that passed before the start). The marker may only keep the baseline

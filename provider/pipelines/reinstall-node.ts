@@ -6,7 +6,7 @@ import { nodeNamed } from "../model/named";
 import { TURN_ANNOTATIONS } from "../model/turn";
 import { annotateProgress } from "../stages/record-turn";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
-import { stretchLock } from "../stages/prove-lock";
+import { lengthenLock } from "../stages/prove-lock";
 import { markHost, noteSettings, recordOf, recordReinstall } from "../stages/record-operation";
 import {
     mayGoBack,
@@ -17,7 +17,7 @@ import {
     writeConfigAgain,
 } from "../stages/service/reinstall-service";
 import { writeEnvironment } from "../stages/service/environment";
-import { foreseeReinstall } from "../stages/service/foresee-reinstall";
+import { dryRunReinstall } from "../stages/service/foresee-reinstall";
 import { restartService } from "../stages/service/install-service";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -61,7 +61,7 @@ export function expectedReinstall(): Result<ReinstallPlan | undefined> {
 /** Applies the current settings to an unfinished join, which may have failed because of the earlier ones (`before`). */
 export const correctSettings = pipeline((_: HostOperation, before: KnownSettings) => {
     const plan = expectedReinstall();
-    return [plan.from(foreseeReinstall, before), step(applyCorrection, plan)];
+    return [plan.from(dryRunReinstall, before), step(applyCorrection, plan)];
 });
 
 const applyCorrection = pipeline(
@@ -94,7 +94,7 @@ const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stop
             throw restart.begun ? await rollBack(operation, plan, error, WHILE_STARTING) : error;
         });
     return [
-        kind === "controller" && stretchLock,
+        kind === "controller" && lengthenLock,
         around(orRollBack, [
             step(restartReinstalled, { stopped }, () => void (restart.begun = true)),
             waitForRestarted,
@@ -132,7 +132,7 @@ const WHILE_STARTING: RollbackSteps = { prepare: pipeline(() => []), verify: wai
 
 /** By now the lock's Lease is back at its normal duration, so a controller extends it again for the second restart. */
 const AFTER_STARTING: RollbackSteps = {
-    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && stretchLock),
+    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && lengthenLock),
     verify: pipeline((_: HostOperation) => [waitForRestarted, waitForRecovery]),
 };
 

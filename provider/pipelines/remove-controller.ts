@@ -16,9 +16,9 @@ import {
 } from "../stages/membership/delete-objects";
 import { deleteNode } from "../stages/node/delete-node";
 import { KubeletWatch } from "../stages/node/kubelet-watch";
-import { tellEtcdLeftovers } from "../stages/files/configuration-notes";
+import { logEtcdLeftovers } from "../stages/files/configuration-notes";
 import { leaveById, leaveBySpec, moveLeadership, proveLeft, waitUntilLeft } from "../stages/membership/leave-etcd";
-import { proveLock, shortenLock, stretchLock } from "../stages/prove-lock";
+import { proveLock, shortenLock, lengthenLock } from "../stages/prove-lock";
 import { recordRemoved } from "../stages/membership/record-removed";
 import { stopLeaver } from "../stages/service/reset-host";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
@@ -87,7 +87,7 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
     // (observed.md 11).
     const byId = hasDied || clusterFacts.upgrade !== undefined;
     return [
-        stretchLock,
+        lengthenLock,
         member && [
             step(leaveEtcd, byId ? { ...removal, howToLeave: "member-remove" } : removal, member),
             step(proveLeft, member.id),
@@ -132,7 +132,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, dra
             () => operation.held.prove(),
             removeEtcdMaintenance,
             step(resetMachine, steps, () => proveLock(operation)),
-            tellEtcdLeftovers,
+            logEtcdLeftovers,
         ]),
     ];
 });

@@ -4,7 +4,7 @@ import { proveLock, shortenLock } from "../stages/prove-lock";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { ownMember } from "../stages/service/reinstall-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
-import { seeServiceUp, waitForService } from "../stages/service/wait-for-service";
+import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
 import type { HostOperation } from "../stages/operation";
 import { pipeline, step } from "./pipeline";
 
@@ -34,7 +34,7 @@ function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperat
  * the kubelet, because k0s responds even if the kubelet cannot start.
  */
 export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
-    kind === "controller" ? seeServiceUp : [waitForService, waitForKubelet],
+    kind === "controller" ? waitForRestartedService : [waitForService, waitForKubelet],
 );
 
 export const verifyRestarted = pipeline((operation: HostOperation) => {

@@ -8,7 +8,7 @@ import { moveLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { stretchLock } from "../stages/prove-lock";
+import { lengthenLock } from "../stages/prove-lock";
 import { ownMember, requireRestartable, restartReinstalled } from "../stages/service/reinstall-service";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { restoreBinary, secureRollback } from "../stages/upgrade/rollback";
@@ -43,7 +43,7 @@ export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable,
 /** Restarts k0s with another binary. */
 export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => [
     prepareToStop,
-    operation.kind === "controller" && stretchLock,
+    operation.kind === "controller" && lengthenLock,
     // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those for
     // the other version.
     changes.files && [putFiles, step(removeOldDropIns, changes)],

@@ -10,7 +10,7 @@ import { silentLog } from "../basics/log";
 import { connectCluster } from "../cluster/helper";
 import { readShared } from "../cluster/shared-view";
 import { needsPinnedHostKey } from "../decide/plans/dependents";
-import { livenessOf, tracesOf } from "../decide/state/dead";
+import { livenessOf, findNodeAndMember } from "../decide/state/dead";
 import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
 import { completeInputs } from "../inputs/check";
 import { shareAddress } from "../model/addresses";
@@ -115,7 +115,7 @@ function inputsFor({ run }: LiveCheck, kind: NodeKind, { other, component, clust
     const { owner, host, nodeName } = node;
     const { hostKey: _, ...shared } = other.connection;
     const stored = run.controllers.of(cluster.helper.clusterId, []).find((one) => one.host === host);
-    const hasKubelet = tracesOf(node, cluster).node !== undefined;
+    const hasKubelet = findNodeAndMember(node, cluster).node !== undefined;
     const { privateAddress: _address, ...sibling } = other;
     const { minControllers: _limit, ...unlimited } = other.cluster;
     return completeInputs(kind, {

@@ -6,7 +6,7 @@ import { ApiError, MkeError, RefusedError } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
 import type { Log } from "../basics/log";
 import { optional } from "../basics/optional";
-import { tellingProgress } from "../basics/progress";
+import { withProgressLog } from "../basics/progress";
 import { inMiB } from "../basics/text";
 import { type DefragMember, nameOf, nextToDefragment } from "../decide/plans/plan-defrag";
 import { isRefusal } from "../decide/plans/refusal";
@@ -58,7 +58,7 @@ export async function defragmentMembers(request: Defragmentation): Promise<Defra
         await proceed();
         const name = nameOf(member);
         const { size: before } = await etcd.usage();
-        await tellingProgress(
+        await withProgressLog(
             log,
             `defragmenting ${name}`,
             Deadline.afterSeconds(seconds, "--timeout"),

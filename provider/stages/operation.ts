@@ -4,7 +4,7 @@ import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { NodeHealth } from "../model/health";
-import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, PutOnHost } from "../model/host";
+import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, CreatedOnHost } from "../model/host";
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStart } from "../model/kubelet-start";
 import type { MaintenanceRecord } from "../model/maintenance";
@@ -105,7 +105,7 @@ export interface Progress {
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
     /** The operation record and managed paths that this operation last wrote to the marker. */
-    marked?: { readonly record: OperationRecord | undefined; readonly put: PutOnHost | undefined };
+    marked?: { readonly record: OperationRecord | undefined; readonly put: CreatedOnHost | undefined };
 }
 
 export function newProgress(installedBinary = false): Progress {

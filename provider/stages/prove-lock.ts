@@ -1,7 +1,7 @@
 import { Deadline, waitFor } from "../basics/deadline";
 import type { Operation } from "./operation";
 import { commandDeadline, JOIN_LEASE_SECONDS, SHORT_LEASE_SECONDS } from "./timing";
-import { tellingProgress } from "../basics/progress";
+import { withProgressLog } from "../basics/progress";
 
 const STAGE = "holding the lock";
 
@@ -17,7 +17,7 @@ export function proveLock(operation: Operation): Promise<void> {
  * Extends the lock's Lease before an etcd membership change, during which the API may be unavailable for renewals.
  * Retries like `proveLock`.
  */
-export function stretchLock(operation: Operation, seconds = JOIN_LEASE_SECONDS): Promise<void> {
+export function lengthenLock(operation: Operation, seconds = JOIN_LEASE_SECONDS): Promise<void> {
     return withRetries(operation, () => operation.held.stretch(seconds), commandDeadline());
 }
 
@@ -28,12 +28,12 @@ export function shortenLock(operation: Operation): Promise<void> {
 }
 
 async function withRetries({ cluster, log }: Operation, act: () => Promise<void>, limit: Deadline): Promise<void> {
-    await tellingProgress(log, STAGE, limit, (deadline) =>
+    await withProgressLog(log, STAGE, limit, (deadline) =>
         waitFor<true>({
             stage: STAGE,
             host: cluster.helper.address,
             deadline,
-            look: async () => {
+            poll: async () => {
                 await act();
                 return { done: true };
             },

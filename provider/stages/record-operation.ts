@@ -11,7 +11,7 @@ import { givenFlags } from "../decide/host/flag-drift";
 import { markerOf } from "../decide/state/identity";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
-import type { HostMarker, OperationRecord, PutOnHost } from "../model/host";
+import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
 import type { MaintenanceRecord } from "../model/maintenance";
 import { forgetRemoved } from "./membership/record-removed";
 import type { HostOperation, Installation, Machine, Operation } from "./operation";
@@ -102,7 +102,7 @@ export async function markHost(
     const wasChanged = progress.hostChanged;
     // Set this first, because the write may succeed even if its response is lost.
     progress.hostChanged = true;
-    const put = putOn(operation);
+    const put = createdOn(operation);
     try {
         await operation.target.writeMarker(markerFor(operation, record, put), deadline);
     } catch (error) {
@@ -115,7 +115,7 @@ export async function markHost(
 function markerFor(
     operation: Installation,
     record: OperationRecord | undefined,
-    put: PutOnHost | undefined,
+    put: CreatedOnHost | undefined,
 ): HostMarker {
     const { inputs, cluster, hostFacts } = operation;
     const { flags = [], environment } = appliedSettings(operation);
@@ -172,7 +172,7 @@ export async function noteSettings(
 }
 
 /** The files, directories and other items that pulumi-mke has created on the host, in this operation or earlier. */
-export function putOn({ progress, hostFacts }: Machine): PutOnHost | undefined {
+export function createdOn({ progress, hostFacts }: Machine): CreatedOnHost | undefined {
     return progress.marked === undefined ? markerOf(hostFacts)?.put : progress.marked.put;
 }
 
@@ -180,8 +180,12 @@ export function putOn({ progress, hostFacts }: Machine): PutOnHost | undefined {
  * Records items in the marker before they are created, so that a removal finds them even after an interruption. Skips
  * the write if all are already recorded.
  */
-export async function notePut(operation: Installation, more: Partial<PutOnHost>, deadline: Deadline): Promise<void> {
-    const before = putOn(operation) ?? NOTHING_PUT;
+export async function notePut(
+    operation: Installation,
+    more: Partial<CreatedOnHost>,
+    deadline: Deadline,
+): Promise<void> {
+    const before = createdOn(operation) ?? NOTHING_PUT;
     const put = withMore(before, more);
     if (JSON.stringify(put) !== JSON.stringify(before)) await rewriteMarker(operation, put, deadline);
 }
@@ -193,10 +197,10 @@ export async function notePut(operation: Installation, more: Partial<PutOnHost>,
 export async function noteFiles(
     operation: Installation,
     files: NonNullable<HostMarker["files"]>,
-    { gone = [], ...more }: Partial<PutOnHost> & { readonly gone?: readonly string[] },
+    { gone = [], ...more }: Partial<CreatedOnHost> & { readonly gone?: readonly string[] },
     deadline: Deadline,
 ): Promise<void> {
-    const put = withMore(putOn(operation) ?? NOTHING_PUT, more);
+    const put = withMore(createdOn(operation) ?? NOTHING_PUT, more);
     operation.progress.files = files;
     await rewriteMarker(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
 }
@@ -206,7 +210,7 @@ export async function noteFiles(
  * operation record.
  */
 export function noteProgress(operation: Installation, deadline: Deadline): Promise<void> {
-    return rewriteMarker(operation, putOn(operation), deadline);
+    return rewriteMarker(operation, createdOn(operation), deadline);
 }
 
 export async function noteMaintenance(
@@ -218,7 +222,7 @@ export async function noteMaintenance(
     await noteProgress(operation, deadline);
 }
 
-function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
+function withMore(before: CreatedOnHost, more: Partial<CreatedOnHost>): CreatedOnHost {
     return {
         files: union(before.files, more.files),
         directories: union(before.directories, more.directories),
@@ -228,14 +232,18 @@ function withMore(before: PutOnHost, more: Partial<PutOnHost>): PutOnHost {
 }
 
 /** Rewrites the marker with these managed items, and keeps its operation record. */
-async function rewriteMarker(operation: Installation, put: PutOnHost | undefined, deadline: Deadline): Promise<void> {
+async function rewriteMarker(
+    operation: Installation,
+    put: CreatedOnHost | undefined,
+    deadline: Deadline,
+): Promise<void> {
     const { progress, hostFacts } = operation;
     const record = progress.marked === undefined ? markerOf(hostFacts)?.operation : progress.marked.record;
     progress.marked = { record, put };
     await markHost(operation, record, deadline);
 }
 
-const NOTHING_PUT: PutOnHost = { files: [], directories: [], selinux: [], units: [] };
+const NOTHING_PUT: CreatedOnHost = { files: [], directories: [], selinux: [], units: [] };
 
 function union(before: readonly string[], more: readonly string[] = []): string[] {
     return [...before, ...more.filter((item) => !before.includes(item))];

@@ -1,10 +1,10 @@
 import { KubeError } from "../adapters/kube/errors";
-import { Deadline, type Look, waitFor } from "../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
 import { reasonOf } from "../basics/errors";
 import type { Log } from "../basics/log";
 import type { LogLevel } from "../basics/log-levels";
-import { tellingProgress } from "../basics/progress";
+import { withProgressLog } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
 /** The minimum context of a stage: one named, time-limited step of an operation on a node. */
@@ -142,13 +142,13 @@ export const milestone = stagesAt("normal");
  * through another controller.
  */
 async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
-    const look = async (): Promise<Look<PromiseSettledResult<T>>> => {
+    const poll = async (): Promise<PollResult<PromiseSettledResult<T>>> => {
         const [result] = await Promise.allSettled([attempt()]);
         const error: unknown = result.status === "rejected" ? result.reason : undefined;
         const isTransient = error instanceof KubeError && error.retryable && !deadline.expired;
         return isTransient ? { seen: reasonOf(error) } : { done: result };
     };
-    const result = await waitFor({ stage: name, deadline, look });
+    const result = await waitFor({ stage: name, deadline, poll });
     if (result.status === "rejected") throw result.reason;
     return result.value;
 }
@@ -171,7 +171,7 @@ async function logged<E extends End>(
         },
     };
     try {
-        const end = await tellingProgress(progressLog, name, limit, body);
+        const end = await withProgressLog(progressLog, name, limit, body);
         const outcome = outcomeOf(end);
         const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
         if (from === "warning") log.warn(`${text} after ${elapsed()}`, name);

@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { Deadline, type Look, pollInterval, waitFor, type WaitOptions } from "../../provider/basics/deadline";
+import { Deadline, type PollResult, pollInterval, waitFor, type WaitOptions } from "../../provider/basics/deadline";
 import { ConnectionError, LockError, RefusedError, TimeoutError } from "../../provider/basics/errors";
 
 const refused = new ConnectionError({ stage: "asking", what: "connection refused" });
 
 /** Looks that answer one after another; the last one for ever. An error is thrown. */
 function looks(
-    ...answers: readonly (Look<string> | Error)[]
-): WaitOptions<string>["look"] & { readonly count: () => number } {
+    ...answers: readonly (PollResult<string> | Error)[]
+): WaitOptions<string>["poll"] & { readonly count: () => number } {
     let count = 0;
-    const look = async (): Promise<Look<string>> => {
+    const poll = async (): Promise<PollResult<string>> => {
         const answer = answers[Math.min(count, answers.length - 1)] ?? { seen: "nothing" };
         count += 1;
         if (answer instanceof Error) throw answer;
         return answer;
     };
-    return Object.assign(look, { count: () => count });
+    return Object.assign(poll, { count: () => count });
 }
 
-const wait = (look: WaitOptions<string>["look"], milliseconds = 60_000): Promise<string> =>
-    waitFor({ stage: "waiting", host: "10.0.0.3", deadline: Deadline.after(milliseconds), interval: 1, look });
+const wait = (poll: WaitOptions<string>["poll"], milliseconds = 60_000): Promise<string> =>
+    waitFor({ stage: "waiting", host: "10.0.0.3", deadline: Deadline.after(milliseconds), interval: 1, poll });
 
 describe("a deadline", () => {
     it("has what is left of its time, and never less than nothing", () => {
@@ -39,9 +39,9 @@ describe("a deadline", () => {
 
 describe("waiting for a state", () => {
     it("ends with what the look that found it answers", async () => {
-        const look = looks({ seen: "not yet" }, { seen: "almost" }, { done: "there" });
-        assert.equal(await wait(look), "there");
-        assert.equal(look.count(), 3);
+        const poll = looks({ seen: "not yet" }, { seen: "almost" }, { done: "there" });
+        assert.equal(await wait(poll), "there");
+        assert.equal(poll.count(), 3);
     });
 
     it("takes an error that may pass for `not yet`", async () => {
@@ -50,18 +50,18 @@ describe("waiting for a state", () => {
 
     it("ends at once with any other error", async () => {
         const broken = new RefusedError({ stage: "looking", what: "it is another cluster" });
-        const look = looks({ seen: "not yet" }, broken);
-        await assert.rejects(wait(look), broken);
-        assert.equal(look.count(), 2);
+        const poll = looks({ seen: "not yet" }, broken);
+        await assert.rejects(wait(poll), broken);
+        assert.equal(poll.count(), 2);
         await assert.rejects(wait(looks(new Error("a mistake"))), /a mistake/);
     });
 
     it("ends at once with a lock that is lost, although the operation may be tried again", async () => {
         const lost = new LockError({ stage: "holding the lock", what: "it is held by somebody else now" });
         assert.equal(lost.retryable, true);
-        const look = looks(lost, { done: "there" });
-        await assert.rejects(wait(look), lost);
-        assert.equal(look.count(), 1);
+        const poll = looks(lost, { done: "there" });
+        await assert.rejects(wait(poll), lost);
+        assert.equal(poll.count(), 1);
     });
 
     it("fails at the deadline with what was seen last, and may be tried again", async () => {
@@ -76,13 +76,13 @@ describe("waiting for a state", () => {
         const cut = new TimeoutError({ stage: "talking over SSH", what: "no channel was opened" });
         let count = 0;
         const deadline = Deadline.after(30);
-        const look = async (): Promise<Look<string>> => {
+        const poll = async (): Promise<PollResult<string>> => {
             count += 1;
             if (count === 1) return { seen: "member 6cf1 is a learner" };
             while (!deadline.expired) await new Promise((resolve) => setTimeout(resolve, 1));
             throw cut;
         };
-        await assert.rejects(waitFor({ stage: "joining etcd", deadline, interval: 1, look }), {
+        await assert.rejects(waitFor({ stage: "joining etcd", deadline, interval: 1, poll }), {
             message: "joining etcd: gave up waiting; last seen: member 6cf1 is a learner",
         });
     });
@@ -90,8 +90,8 @@ describe("waiting for a state", () => {
     it("keeps it also where looks fail for long, and says how they fail", async () => {
         const told: string[] = [];
         const deadline = Deadline.after(50).withListener((seen) => told.push(seen));
-        const look = looks({ seen: "a learner" }, refused);
-        await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 1, maxInterval: 1, look }), {
+        const poll = looks({ seen: "a learner" }, refused);
+        await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 1, maxInterval: 1, poll }), {
             message: "waiting: gave up waiting; last seen: a learner; then a check failed: asking: connection refused",
         });
         assert.deepEqual(
@@ -101,7 +101,7 @@ describe("waiting for a state", () => {
     });
 
     it("says in the end which passing error it met last, and what to do", async () => {
-        const options = { stage: "waiting", deadline: Deadline.after(0), advice: "Look there.", look: looks(refused) };
+        const options = { stage: "waiting", deadline: Deadline.after(0), advice: "Look there.", poll: looks(refused) };
         await assert.rejects(waitFor(options), {
             message: "waiting: gave up waiting; last seen: asking: connection refused\nLook there.",
         });
@@ -112,11 +112,11 @@ describe("waiting for a state", () => {
     });
 
     it("looks once more when the time is over", async () => {
-        const look = looks({ seen: "not yet" }, { done: "there" });
+        const poll = looks({ seen: "not yet" }, { done: "there" });
         // Not over before the first look, however slow this machine is; over at the second.
-        const deadline = Object.defineProperty(Deadline.after(20), "expired", { get: () => look.count() > 1 });
-        assert.equal(await waitFor({ stage: "waiting", deadline, interval: 60_000, look }), "there");
-        assert.equal(look.count(), 2);
+        const deadline = Object.defineProperty(Deadline.after(20), "expired", { get: () => poll.count() > 1 });
+        assert.equal(await waitFor({ stage: "waiting", deadline, interval: 60_000, poll }), "there");
+        assert.equal(poll.count(), 2);
     });
 });
 

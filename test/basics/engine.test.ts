@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { Deadline, type Look, waitFor } from "../../provider/basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../provider/basics/deadline";
 import { engineAddress, EngineGoneError, requireEngine, twiceInARow } from "../../provider/basics/engine";
 import { withLock } from "../../provider/lock";
 import { textLog, silentLog } from "../../provider/basics/log";
@@ -33,9 +33,9 @@ describe("the engine's address", () => {
 describe("twiceInARow", () => {
     it("is true from the second consecutive positive check on", async () => {
         const seen = [true, false, true, false, true, true];
-        const look = twiceInARow(async () => seen.shift() ?? assert.fail("looked once too often"));
+        const poll = twiceInARow(async () => seen.shift() ?? assert.fail("looked once too often"));
         const believed: boolean[] = [];
-        for (let count = seen.length; count > 0; count -= 1) believed.push(await look());
+        for (let count = seen.length; count > 0; count -= 1) believed.push(await poll());
         assert.deepEqual(believed, [false, false, false, false, false, true]);
     });
 });
@@ -81,11 +81,11 @@ describe("a provider process", () => {
     });
 
     it("aborts interruptible waits after its engine has exited", async () => {
-        const look = async (): Promise<{ seen: string }> => {
+        const poll = async (): Promise<{ seen: string }> => {
             if (engine.listening) await killEngine();
             return { seen: "not yet" };
         };
-        const wait = { stage: "draining", deadline: Deadline.afterSeconds(60), interval: 1, look };
+        const wait = { stage: "draining", deadline: Deadline.afterSeconds(60), interval: 1, poll };
         await assert.rejects(waitFor(wait), (error: Error) => {
             assert.ok(error instanceof EngineGoneError);
             assert.match(error.message, /^draining: the wait was cancelled, because the Pulumi CLI/);
@@ -96,11 +96,11 @@ describe("a provider process", () => {
     it("completes steps that must not be interrupted", async () => {
         await killEngine();
         let looks = 0;
-        const look = async (): Promise<Look<string>> => {
+        const poll = async (): Promise<PollResult<string>> => {
             looks += 1;
             return looks < 3 ? { seen: "still a member" } : { done: "left" };
         };
-        const wait = { stage: "leaving etcd", deadline: Deadline.afterSeconds(60), interval: 1, look };
+        const wait = { stage: "leaving etcd", deadline: Deadline.afterSeconds(60), interval: 1, poll };
         assert.equal(await waitFor({ ...wait, isUninterruptible: true }), "left");
     });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline, waitFor } from "../../provider/basics/deadline";
 import { type Log, textLog, silentLog } from "../../provider/basics/log";
-import { seldom, tellingProgress } from "../../provider/basics/progress";
+import { seldom, withProgressLog } from "../../provider/basics/progress";
 
 const soon = (): Deadline => Deadline.afterSeconds(60);
 
@@ -20,7 +20,7 @@ describe("the progress of a long wait", () => {
         const { log, next } = listening();
         let state = "no member at its address yet";
         let isOver = false;
-        const wait = tellingProgress(
+        const wait = withProgressLog(
             log,
             "joining etcd",
             soon(),
@@ -30,7 +30,7 @@ describe("the progress of a long wait", () => {
                     deadline,
                     interval: 1,
                     maxInterval: 1,
-                    look: async () => (isOver ? { done: "voter" } : { seen: state }),
+                    poll: async () => (isOver ? { done: "voter" } : { seen: state }),
                 }),
             20,
         );
@@ -46,27 +46,27 @@ describe("the progress of a long wait", () => {
     it("is logged without an observed state, as during a copy", async () => {
         const { log, next } = listening();
         const line = next();
-        await tellingProgress(log, "staging k0s", soon(), () => line, 5);
+        await withProgressLog(log, "staging k0s", soon(), () => line, 5);
         assert.match(await line, /^staging k0s … \d+ s so far$/);
     });
 
     it("is not logged for a short wait, or after a failure", async () => {
         const lines: string[] = [];
         const log = textLog((text) => void lines.push(text));
-        assert.equal(await tellingProgress(log, "stopping k0s", soon(), () => Promise.resolve("done"), 1), "done");
+        assert.equal(await withProgressLog(log, "stopping k0s", soon(), () => Promise.resolve("done"), 1), "done");
         await assert.rejects(
-            tellingProgress(log, "stopping k0s", soon(), () => Promise.reject(new Error("broken")), 1),
+            withProgressLog(log, "stopping k0s", soon(), () => Promise.reject(new Error("broken")), 1),
             /broken/,
         );
         // A timer that was left would be heard before this one.
-        await tellingProgress(silentLog, "waiting", soon(), () => new Promise((resolve) => setTimeout(resolve, 5)));
+        await withProgressLog(silentLog, "waiting", soon(), () => new Promise((resolve) => setTimeout(resolve, 5)));
         assert.deepEqual(lines, []);
     });
 
     it("includes the observations of waits with a derived deadline", async () => {
         const { log, next } = listening();
         const line = next();
-        await tellingProgress(
+        await withProgressLog(
             log,
             "leaving etcd",
             soon(),

@@ -5,7 +5,7 @@ import { describe, it } from "mocha";
 import type { Host } from "../../provider/adapters/host";
 import { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError } from "../../provider/basics/errors";
-import { copyLent } from "../../provider/cluster/lent-file";
+import { copyFromHelper } from "../../provider/cluster/lent-file";
 
 /** A helper that counts how often its file is read; the test says what comes of it. */
 function lender() {
@@ -23,7 +23,12 @@ function lender() {
     const borrow = async (read: (content: Readable) => Promise<unknown> = text): Promise<unknown> => {
         let got: unknown;
         const how = { stage: "staging k0s", deadline: Deadline.after(60_000) };
-        await copyLent(helper, "/usr/local/bin/k0s", how, async ({ content }) => void (got = await read(content)));
+        await copyFromHelper(
+            helper,
+            "/usr/local/bin/k0s",
+            how,
+            async ({ content }) => void (got = await read(content)),
+        );
         return got;
     };
     return { reads, borrow };

@@ -9,7 +9,7 @@ import { nothingToDo } from "../../provider/stages/stage";
 import {
     markHost,
     notePut,
-    putOn,
+    createdOn,
     recordJoin,
     recordOf,
     recordReinstall,
@@ -116,7 +116,7 @@ describe("the list of managed items on a host", () => {
         assert.deepEqual(markers[0]?.put?.files, ["/a", "/b"]);
         assert.equal(markers[0].operation?.id, "earlier");
         const copied = { ...marker, machineId: "another" };
-        assert.equal(putOn(scene({ hostFacts: blankHost("c3", { marker: copied }) }).operation), undefined);
+        assert.equal(createdOn(scene({ hostFacts: blankHost("c3", { marker: copied }) }).operation), undefined);
     });
 });
 

@@ -14,7 +14,7 @@ import {
     isOperationRecord,
     type K0sBinary,
     type K0sStatus,
-    type PutOnHost,
+    type CreatedOnHost,
     type UnitFacts,
 } from "../../model/host";
 import { isMaintenanceRecord } from "../../model/maintenance";
@@ -123,7 +123,7 @@ function parseMarker(text: string): HostMarker {
     return marker as HostMarker;
 }
 
-function checkInstalledItems(put: Partial<PutOnHost>): void {
+function checkInstalledItems(put: Partial<CreatedOnHost>): void {
     for (const field of ["files", "directories", "selinux", "units"] as const) {
         requireStringList(field, put[field]);
     }

@@ -88,7 +88,7 @@ const READ_ONLY: ReadonlySet<ProgramName> = new Set([
     "reboot-required",
 ] as const);
 
-export function onlyLooks(name: ProgramName): boolean {
+export function isReadOnlyScript(name: ProgramName): boolean {
     return READ_ONLY.has(name);
 }
 

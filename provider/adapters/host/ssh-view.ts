@@ -11,7 +11,7 @@ import { isPlainPath } from "./command-line";
 import { FileReader } from "./file-reader";
 import type { Host, HostView, ProbePaths } from "./index";
 import { type MachineGuard, type MachineIdentity, otherMachine } from "./machine";
-import { onlyLooks, type ProgramName, type ProgramValues } from "./program";
+import { isReadOnlyScript, type ProgramName, type ProgramValues } from "./program";
 import type { RootShell } from "./root-shell";
 import { lines, linesOf, serviceName } from "./values";
 
@@ -161,7 +161,7 @@ export abstract class SshView implements HostView {
         failure: string,
         deadline: Deadline,
     ): Promise<Buffer> {
-        const found = onlyLooks(name) ? undefined : guard;
+        const found = isReadOnlyScript(name) ? undefined : guard;
         const outcome = await this.shell.run(name, { ...values, ...found?.values }, stage, deadline);
         found?.check(outcome, stage, this.address);
         const { exitCode, stdout, stderr } = outcome;

@@ -54,7 +54,7 @@ export class CertificateClient implements KubeCertificates {
             host,
             deadline,
             advice: "Check that kube-controller-manager, which signs the certificate, is running on the controllers.",
-            look: async () => {
+            poll: async () => {
                 const { status } = await this.calls.ask(({ certificates }) =>
                     certificates.readCertificateSigningRequest({ name }),
                 );

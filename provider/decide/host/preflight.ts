@@ -21,7 +21,7 @@ const SUPPORTED_OS = [
 ];
 
 /** The API server's time before and after the host's clock was read, in Unix milliseconds. */
-export interface ClockLook {
+export interface ClockReading {
     readonly asked: number;
     readonly answered: number;
 }
@@ -30,7 +30,7 @@ export interface ClockLook {
  * The reasons why a host cannot become a node, by the thresholds in `preflight`. Clock skew is checked only if
  * `apiTime` is given.
  */
-export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, apiTime?: ClockLook): string[] {
+export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, apiTime?: ClockReading): string[] {
     return [
         ...osProblems(host, preflight),
         ...tooSmall("CPUs", host.cpus, preflight.minCpus, ""),
@@ -53,7 +53,7 @@ const UPGRADE_DISK_MIB = 1700;
 export function upgradePreflight(
     host: HostFacts,
     { preflight, role }: Pick<NodeInputs, "preflight" | "role">,
-    apiTime?: ClockLook,
+    apiTime?: ClockReading,
 ): Readonly<Record<"problems" | "warnings", readonly string[]>> {
     const { minDiskMiB } = preflight;
     const needed = minDiskMiB === false ? false : Math.min(minDiskMiB, UPGRADE_DISK_MIB);
@@ -102,7 +102,7 @@ function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): s
  * Both clocks report whole seconds, and the host's was read at an unknown point in the interval, so only the minimum possible skew
  * counts.
  */
-function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { asked, answered }: ClockLook): string[] {
+function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { asked, answered }: ClockReading): string[] {
     const behind = asked / 1000 - (clock + 1);
     const ahead = clock - (answered / 1000 + 1);
     if (maxClockSkew === false || Math.max(behind, ahead) <= maxClockSkew) return [];

@@ -7,8 +7,9 @@ import type { LogFindings, LoggedFault } from "./k0s-log";
 const PERMANENT = ["ErrImageNeverPull", "InvalidImageName"];
 
 /**
- * Milliseconds for which a permanent fault is tolerated. k0s starts to import a new bundle 10 s after it arrives, so a failure that is
- * logged later is final. A pod's status also has to outlast the kubelet's next attempt.
+ * Milliseconds for which a fault that seems permanent, such as a missing image, is tolerated. The image may be in an image bundle
+ * that has just arrived, which k0s starts to import after 10 s. A fault in a pod's status gets longer than one in the log, because
+ * it only clears when the kubelet next tries to start the pod.
  */
 const GRACE = { log: 15_000, status: 30_000 };
 

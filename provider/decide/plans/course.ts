@@ -9,15 +9,15 @@ import { isHealthy, isExactNodeOf, unitOf } from "../state/scenario";
 import { isSilent } from "../state/silent-etcd";
 import { successorOf } from "../state/successor";
 import type { RemoveSteps } from "../tables/matrix";
-import { countVoters, interruptedOperation, isPassing, type Look } from "./plan-common";
+import { countVoters, interruptedOperation, isPassing, type PollResult } from "./plan-common";
 import type { RemovalSituation, RemovePlan } from "./plan-types";
 import { howToLeave, type LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
 
 /** The planned steps of a removal, before the quorum check. */
-export interface Course {
+export interface RemovalOutline {
     readonly steps: RemoveSteps;
-    readonly seen: Look | undefined;
+    readonly seen: PollResult | undefined;
     readonly verdict: VerdictReport | undefined;
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
@@ -26,7 +26,7 @@ export interface Course {
     readonly doubt?: Refusal;
 }
 
-export function toPlan(situation: RemovalSituation, course: Course): RemovePlan {
+export function toPlan(situation: RemovalSituation, course: RemovalOutline): RemovePlan {
     const { seen, verdict, touchesHost, notes, resumes, doubt } = course;
     const node = nodeObject(situation);
     const steps = withStaleNodeDeleted(situation, course, node);
@@ -63,7 +63,7 @@ export function toPlan(situation: RemovalSituation, course: Course): RemovePlan 
  */
 function withStaleNodeDeleted(
     situation: RemovalSituation,
-    { steps, doubt }: Course,
+    { steps, doubt }: RemovalOutline,
     node: NodeObject | undefined,
 ): RemoveSteps {
     if (node === undefined || doubt !== undefined) return steps;
@@ -76,7 +76,7 @@ function hasNoKubelet(host: HostFacts | undefined, node: NodeObject): boolean {
     return host !== undefined && unitOf(host) === undefined && isExactNodeOf(host, node);
 }
 
-function mayBeTransient({ seen, verdict }: Course): boolean {
+function mayBeTransient({ seen, verdict }: RemovalOutline): boolean {
     return seen === undefined ? verdict?.passing === true : isPassing(seen);
 }
 
@@ -89,7 +89,7 @@ function hasInterruptedLeave(situation: RemovalSituation): boolean {
     return record !== undefined && record.kind !== "add";
 }
 
-function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: Course): LeaveMethod {
+function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: RemovalOutline): LeaveMethod {
     const member = verdict?.member;
     // An interrupted leave is finished directly instead of being delegated to k0s again.
     if (member === undefined || resumes !== undefined) return "member-remove";

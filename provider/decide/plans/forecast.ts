@@ -8,7 +8,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
 import type { Topic } from "../../basics/topics";
 import { joinVersion } from "../state/controller-versions";
-import { tracesOf } from "../state/dead";
+import { findNodeAndMember } from "../state/dead";
 import { withoutNodes } from "./predecessors";
 import type { Refusal } from "./refusal";
 
@@ -22,7 +22,7 @@ export interface Membership {
 /** The cluster once these changes have succeeded. A healthy controller that rejoins at its address keeps its member. */
 export function clusterAfter(cluster: ClusterFacts, { removed, joined }: Membership): ClusterFacts {
     const rejoins = (node: DepartingNode): boolean =>
-        joined.includes(node.host) && tracesOf(node, cluster).member?.health === "healthy";
+        joined.includes(node.host) && findNodeAndMember(node, cluster).member?.health === "healthy";
     const kept = removed.filter(rejoins).map(({ host }) => host);
     const rest = withoutNodes(
         cluster,

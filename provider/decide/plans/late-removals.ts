@@ -4,7 +4,7 @@ import { keyIn } from "../../model/intent";
 import { minorsBehind } from "../../model/k0s-version";
 import { nodesOf, Roster } from "../../model/roster";
 import { versionOfMember } from "../state/controller-versions";
-import { tracesOf } from "../state/dead";
+import { findNodeAndMember } from "../state/dead";
 import { recordedControllers, type RecordedNode } from "../state/recorded-nodes";
 import { PLANNING_UPGRADE } from "./plan-upgrade";
 import type { Succession } from "./predecessors";
@@ -24,7 +24,7 @@ export function refuseLateRemovals(
     const isDeleted = (node: RecordedNode): boolean =>
         keyIn(component.prefix, node) !== undefined && roster.place("controller", node).fate === "dropped";
     const holdsUpWorkers = (node: RecordedNode): boolean => {
-        const { member } = tracesOf(node, cluster);
+        const { member } = findNodeAndMember(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;
         return version !== undefined && workerTargets.some((target) => minorsBehind(version, target) > 0);
     };

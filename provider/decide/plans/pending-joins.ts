@@ -2,7 +2,7 @@ import { shortList } from "../../basics/text";
 import { shareAddress } from "../../model/addresses";
 import { partsOf } from "../../model/owner";
 import type { DeclaredNode } from "../../model/manifest";
-import { tracesOf } from "../state/dead";
+import { findNodeAndMember } from "../state/dead";
 import { recordedControllers } from "../state/recorded-nodes";
 import type { Facts, Plan } from "../tasks/facts";
 import { withoutNodes } from "./predecessors";
@@ -14,11 +14,13 @@ import { withoutNodes } from "./predecessors";
  */
 export function blockForPendingJoins(facts: Facts, { removeFirst = [] }: Plan): string | undefined {
     const cluster = withoutNodes(facts.cluster, removeFirst);
-    const isVoting = tracesOf(facts.state, cluster).member?.health === "healthy";
+    const isVoting = findNodeAndMember(facts.state, cluster).member?.health === "healthy";
     const declared = declaredControllers(facts);
     if (facts.inputs.role === "worker" || !isVoting || cluster.members.length !== 2 || declared.length <= 2)
         return undefined;
-    const members = recordedControllers(cluster, []).filter((node) => tracesOf(node, cluster).member !== undefined);
+    const members = recordedControllers(cluster, []).filter(
+        (node) => findNodeAndMember(node, cluster).member !== undefined,
+    );
     const addresses = [...cluster.members.flatMap(({ peerHosts }) => peerHosts), ...members.map(({ host }) => host)];
     const hasJoined = ({ owner, host }: DeclaredNode): boolean =>
         host === undefined ? members.some((member) => member.owner === owner) : shareAddress([host], addresses);

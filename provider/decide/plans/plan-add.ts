@@ -18,7 +18,7 @@ import {
     isPassing,
     isRemoving,
     look,
-    type Look,
+    type PollResult,
     refuseCell,
     refuseUnlisted,
     refuseWrongHost,
@@ -57,13 +57,13 @@ export function planAdd(situation: AddSituation): AddPlan | Refusal {
 }
 
 /** The planned steps, before the ownership and quorum checks. */
-interface Course {
+interface RemovalOutline {
     readonly steps: AddPlan["steps"];
     readonly undo?: Undo;
     readonly resumes?: OperationRecord;
 }
 
-function chooseCourse(situation: AddSituation, classified: Look): Course | Refusal {
+function chooseCourse(situation: AddSituation, classified: PollResult): RemovalOutline | Refusal {
     const cell = cellFor(classified.scenario.scenario, classified.verdict?.verdict, kindOf(situation.role), "add");
     const record = recordFor(situation);
     if (cell.action.kind === "add")
@@ -99,10 +99,10 @@ function holdsK0s(host: HostFacts): boolean {
 /** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
 function continueJoin(
     situation: AddSituation,
-    classified: Look,
+    classified: PollResult,
     steps: AddSteps,
     record: OperationRecord | undefined,
-): Course {
+): RemovalOutline {
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
     if (hasLostApiServer(situation)) return startOver(situation, record);
     const rest = restOfJoin(situation, classified);
@@ -110,7 +110,7 @@ function continueJoin(
 }
 
 /** Undefined for a controller without a known member, whose join cannot be continued. */
-function restOfJoin({ role }: AddSituation, { verdict }: Look): RestOfJoin | undefined {
+function restOfJoin({ role }: AddSituation, { verdict }: PollResult): RestOfJoin | undefined {
     if (role === "worker") return { kind: "continue-worker" };
     return verdict?.member === undefined ? undefined : { kind: "continue-controller", own: verdict.member };
 }
@@ -122,7 +122,7 @@ function hasLostApiServer(situation: AddSituation): boolean {
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
-function resume(situation: AddSituation, classified: Look, record: OperationRecord): Course | undefined {
+function resume(situation: AddSituation, classified: PollResult, record: OperationRecord): RemovalOutline | undefined {
     if (isOfAnotherCluster(classified.scenario.scenario)) return undefined;
     const removed = record.kind === "add" ? undefined : afterRemoval(situation, classified, record);
     if (removed !== undefined || record.kind === "remove") return removed;
@@ -130,14 +130,22 @@ function resume(situation: AddSituation, classified: Look, record: OperationReco
 }
 
 /** The interrupted removal has already reset the host. Only the removed member's EtcdMember remains. */
-function afterRemoval(situation: AddSituation, { verdict }: Look, record: OperationRecord): Course | undefined {
+function afterRemoval(
+    situation: AddSituation,
+    { verdict }: PollResult,
+    record: OperationRecord,
+): RemovalOutline | undefined {
     if (holdsK0s(situation.host) || verdict?.member !== undefined || !isRemoving(record, verdict?.object?.memberId))
         return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
 }
 
 /** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
-function afterJoin(situation: AddSituation, classified: Look, record: OperationRecord): Course | undefined {
+function afterJoin(
+    situation: AddSituation,
+    classified: PollResult,
+    record: OperationRecord,
+): RemovalOutline | undefined {
     // A host without a readable CA (scenario 9) has no verdict yet, but a partial join may have left a member.
     const verdict = classified.verdict ?? verdictOf(situation);
     if (verdict.member === undefined)
@@ -165,19 +173,19 @@ function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
     );
 }
 
-function startOver({ host }: AddSituation, record: OperationRecord): Course & { readonly undo: Undo } {
+function startOver({ host }: AddSituation, record: OperationRecord): RemovalOutline & { readonly undo: Undo } {
     return { steps: { kind: "join", cleanStaleObject: false }, undo: { resetHost: holdsK0s(host) }, resumes: record };
 }
 
 /** A hung etcd may belong to a second cluster. A removal can proceed without knowing, but an add cannot (safety.md 2, 9). */
-function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
+function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: PollResult): Refusal | undefined {
     if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.hangs}`];
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
-function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal | undefined {
+function refuseJoin({ isNew, inputs }: AddSituation, { steps }: RemovalOutline): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
         ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
@@ -185,7 +193,7 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: Course): Refusal
     };
 }
 
-function refuseConflicts(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
+function refuseConflicts(situation: AddSituation, { steps, undo }: RemovalOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const owned = ownershipOf(situation);
     // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
@@ -246,7 +254,7 @@ function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): 
     });
 }
 
-function refuseQuorum(situation: AddSituation, { steps, undo }: Course): Refusal | undefined {
+function refuseQuorum(situation: AddSituation, { steps, undo }: RemovalOutline): Refusal | undefined {
     if (situation.role === "worker" || steps.kind !== "join") return undefined;
     const { inputs } = situation;
     const members = situation.cluster.members.filter((member) => member.id !== undo?.member?.id);
@@ -264,7 +272,7 @@ function refuseQuorum(situation: AddSituation, { steps, undo }: Course): Refusal
     return permission.isLimit ? { ...refusal, stands: true } : refusal;
 }
 
-function toPlan(situation: AddSituation, classified: Look, { steps, undo, resumes }: Course): AddPlan {
+function toPlan(situation: AddSituation, classified: PollResult, { steps, undo, resumes }: RemovalOutline): AddPlan {
     return {
         kind: "add",
         steps,

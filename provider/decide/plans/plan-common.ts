@@ -60,13 +60,13 @@ function refuseSecondCluster({
  * The classification of a reachable host: the state of k0s and its Node (scenario), and of its etcd membership
  * (verdict).
  */
-export interface Look {
+export interface PollResult {
     readonly scenario: ScenarioReport;
     /** Undefined unless the scenario requires a verdict. */
     readonly verdict: VerdictReport | undefined;
 }
 
-export function look(situation: AddSituation): Look | Refusal {
+export function look(situation: AddSituation): PollResult | Refusal {
     const { role, host, cluster, nodeName } = situation;
     const scenario = scenarioOf(host, cluster, nodeName);
     if (scenario.kind === "refuse") return scenario;
@@ -94,12 +94,12 @@ export function verdictOf({
     );
 }
 
-export function isPassing({ scenario, verdict }: Look): boolean {
+export function isPassing({ scenario, verdict }: PollResult): boolean {
     return scenario.passing || verdict?.passing === true;
 }
 
 /** Refuses a host whose etcd serves this cluster but is not a listed member. The etcd steps must never be skipped for it (safety.md 2). */
-export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: Look): Refusal | undefined {
+export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: PollResult): Refusal | undefined {
     if (targetEtcd === undefined || "hangs" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
     // The member is ambiguous, which the matrix refuses anyway.
@@ -112,7 +112,7 @@ export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: Look):
     );
 }
 
-export function refuseCell(cell: Cell, { scenario, verdict }: Look): Refusal {
+export function refuseCell(cell: Cell, { scenario, verdict }: PollResult): Refusal {
     const parts = [`scenario ${scenario.scenario} (${scenario.title})`, ...(cell.verdict ? [cell.verdict] : [])];
     return refuse(
         `${parts.join(", ")}: ${describeRefusedCell(cell)}`,

@@ -14,14 +14,14 @@ import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
 import { isOwnMember } from "../state/whose-member";
 import { cellFor, type RemoveSteps } from "../tables/matrix";
 import { orderOf } from "../tables/matrix-steps";
-import { type Course, toPlan } from "./course";
+import { type RemovalOutline, toPlan } from "./course";
 import { checkClaim } from "./plan-claim";
 import {
     describeHealth,
     describeRefusedCell,
     interruptedOperation,
     isRemoving,
-    type Look,
+    type PollResult,
     look,
     refuseCell,
     refuseUnlisted,
@@ -50,7 +50,7 @@ export function planRemove(situation: RemovalSituation): RemovePlan | LeaveAlone
     return refuseQuorum(situation, course) ?? refuseStranding(situation, course) ?? toPlan(situation, course);
 }
 
-function fromHost(situation: RemovalSituation & AddSituation): Course | Refusal {
+function fromHost(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
     const wrong = refuseWrongHost(situation);
     if (wrong !== undefined) return wrong;
     const seen = look(situation);
@@ -62,18 +62,18 @@ function fromHost(situation: RemovalSituation & AddSituation): Course | Refusal 
     return "what" in checked ? checked : refuseCleaning(situation, checked);
 }
 
-function refuseTaken(situation: AddSituation, { steps, verdict }: Course): Refusal | undefined {
+function refuseTaken(situation: AddSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     if (steps.leave === "none" || verdict?.member === undefined) return undefined;
     return refuseOthersMember(situation, verdict.member, verdict.evidence);
 }
 
 /** The final check of the directories' content before they are emptied (safety.md 15). */
-function refuseCleaning({ host }: AddSituation, course: Course): Course | Refusal {
+function refuseCleaning({ host }: AddSituation, course: RemovalOutline): RemovalOutline | Refusal {
     const cleans = course.touchesHost && course.steps.machine !== "none";
     return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? course;
 }
 
-function chooseCourse(situation: RemovalSituation & AddSituation, seen: Look): Course | Refusal {
+function chooseCourse(situation: RemovalSituation & AddSituation, seen: PollResult): RemovalOutline | Refusal {
     const { scenario, verdict } = seen;
     const cell = cellFor(scenario.scenario, verdict?.verdict, kindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
@@ -88,7 +88,7 @@ function chooseCourse(situation: RemovalSituation & AddSituation, seen: Look): C
  * Finishes an interrupted leave by member ID instead of waiting again (safety.md 11), and eventually deletes an EtcdMember that k0s
  * never updates. This requires pulumi-mke's annotation on the object. Another client's leave request is awaited in every retry.
  */
-function finishLeave(course: Course, record: OperationRecord | undefined): Course {
+function finishLeave(course: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
     const { steps, verdict } = course;
     const { object } = verdict ?? {};
     if (record === undefined || object === undefined || !leaveWasOurs(object)) return course;
@@ -100,9 +100,9 @@ function finishLeave(course: Course, record: OperationRecord | undefined): Cours
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
 function resume(
     situation: RemovalSituation,
-    { scenario, verdict: computed }: Look,
+    { scenario, verdict: computed }: PollResult,
     record: OperationRecord,
-): Pick<Course, "steps" | "verdict"> | undefined {
+): Pick<RemovalOutline, "steps" | "verdict"> | undefined {
     if (isOfAnotherCluster(scenario.scenario)) return undefined;
     const base = { drain: false, deleteNode: true, machine: "reset", order: "leave-first" } as const;
     if (situation.role === "worker") {
@@ -116,7 +116,7 @@ function resume(
 }
 
 /** Nothing is written to a machine that this resource does not own (safety.md 4). */
-function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: Course): Course {
+function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: RemovalOutline): RemovalOutline {
     const { ours, why } = isOurs(host, state, cluster.helper);
     if (ours || course.steps.machine === "none") return { ...course, touchesHost: ours };
     return withoutHost(course, `${host.address} is neither stopped nor reset: ${why}`);
@@ -126,7 +126,7 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: Cou
  * If the host's etcd may be a second cluster, its member is still removed, but the host is not reset. The removal completes once k0s
  * is stopped there. Until then the Node stays too, because its kubelet is running.
  */
-function skipResetIfInDoubt(situation: AddSituation, course: Course): Course | Refusal {
+function skipResetIfInDoubt(situation: AddSituation, course: RemovalOutline): RemovalOutline | Refusal {
     const member = course.verdict?.member;
     const doubt = course.steps.machine === "none" ? undefined : refuseUnprovenEtcd(situation, member);
     if (doubt === undefined) return course;
@@ -135,7 +135,7 @@ function skipResetIfInDoubt(situation: AddSituation, course: Course): Course | R
     return { ...rest, steps: { ...steps, deleteNode: false }, doubt };
 }
 
-function withoutHost(course: Course, note: string): Course {
+function withoutHost(course: RemovalOutline, note: string): RemovalOutline {
     return {
         ...course,
         steps: { ...course.steps, machine: "none" },
@@ -145,7 +145,7 @@ function withoutHost(course: Course, note: string): Course {
 }
 
 /** Plans a removal from the cluster only, without access to the host. */
-function fromCluster(situation: RemovalSituation): Course | Refusal {
+function fromCluster(situation: RemovalSituation): RemovalOutline | Refusal {
     const { host, role, cluster } = situation;
     // Another machine may have the address now, and its facts do not apply to the original node.
     const clusterOnly = { ...situation, host: undefined };
@@ -211,7 +211,11 @@ function refuseOthersMember(
  * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. Only a live
  * node is drained first, because the leave stops its kubelet and with it the pods (safety.md 4).
  */
-function courseWithoutHost(situation: RemovalSituation, verdict: VerdictReport, { life }: Life): Course | Refusal {
+function courseWithoutHost(
+    situation: RemovalSituation,
+    verdict: VerdictReport,
+    { life }: Life,
+): RemovalOutline | Refusal {
     const cell = cellFor(6, verdict.verdict, kindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
     const controllerVerdict = situation.role === "worker" ? undefined : verdict;
@@ -232,7 +236,7 @@ function courseWithoutHost(situation: RemovalSituation, verdict: VerdictReport, 
     return refuse(what, verdict.evidence, topicOf(cell), verdict.passing === true);
 }
 
-function refuseQuorum(situation: RemovalSituation, { steps, verdict }: Course): Refusal | undefined {
+function refuseQuorum(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     const member = verdict?.member;
     if (steps.leave !== "leave" || member === undefined) return undefined;
     const { members } = situation.cluster;
@@ -244,7 +248,7 @@ function refuseQuorum(situation: RemovalSituation, { steps, verdict }: Course): 
     return permission.isLimit ? { ...refusal, stands: true } : refusal;
 }
 
-function refuseStranding(situation: RemovalSituation, { verdict }: Course): Refusal | undefined {
+function refuseStranding(situation: RemovalSituation, { verdict }: RemovalOutline): Refusal | undefined {
     const { inputs, cluster, peerAddress } = situation;
     // Removing a controller that is already dead or gone cannot strand a worker.
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;

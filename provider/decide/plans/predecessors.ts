@@ -12,7 +12,7 @@ import {
 import { partsOf } from "../../model/owner";
 import { nodesOf, Roster } from "../../model/roster";
 import { hasHeartbeat } from "../state/alive";
-import { tracesOf } from "../state/dead";
+import { findNodeAndMember } from "../state/dead";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { leaveWasOurs } from "../state/etcd-verdict";
 import type { Refusal } from "./refusal";
@@ -73,7 +73,7 @@ function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFa
 }
 
 function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
-    const { node, member } = tracesOf(identity, cluster);
+    const { node, member } = findNodeAndMember(identity, cluster);
     if (identity.memberId !== undefined) return member?.health !== "healthy";
     return node === undefined || !hasHeartbeat(node, cluster);
 }
@@ -117,7 +117,7 @@ export function blocksJoin(
     cluster: ClusterFacts,
     records: readonly OperationRecord[],
 ): boolean {
-    const { node, member } = tracesOf(identity, cluster);
+    const { node, member } = findNodeAndMember(identity, cluster);
     const id = memberIdIn(identity.memberId);
     if (id === undefined) return node?.name === nodeName;
     const isHalfRemoved =
@@ -163,7 +163,7 @@ export function withPredecessorAdvice(
 /** The cluster as it will be once these nodes are removed. */
 export function withoutNodes(cluster: ClusterFacts, departing: readonly DepartingNode[]): ClusterFacts {
     const ids = departing.flatMap(({ memberId }) => memberIdIn(memberId) ?? []);
-    const nodes = departing.map((node) => tracesOf(node, cluster).node);
+    const nodes = departing.map((node) => findNodeAndMember(node, cluster).node);
     const objects = cluster.etcdMembers.filter(({ memberId }) => ids.some((id) => id === memberId));
     const peers = departing.flatMap(addressesOf);
     return {
@@ -184,7 +184,7 @@ function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts):
         .flatMap(({ peerHosts }) => peerHosts);
     const nodes = predecessorsOf({ ...succession, named: unhealthy }, cluster)
         .map(({ node }) => node)
-        .filter((node) => tracesOf(node, cluster).member !== undefined);
+        .filter((node) => findNodeAndMember(node, cluster).member !== undefined);
     const [guarded] = nodes.flatMap((node) => {
         const guard = guardOf(node);
         return guard === undefined ? [] : [{ guard, host: node.host }];

@@ -16,7 +16,7 @@ export interface Refusal extends Diagnosis {
     /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
     readonly begun?: boolean;
     /** The advice already states whether anything was changed. */
-    readonly saysAll?: true;
+    readonly statesEffect?: true;
 }
 
 export function refuse(what: string, evidence: readonly string[], topic?: Topic, lookAgain = false): Refusal {
@@ -36,7 +36,7 @@ export const NOT_BEGUN_ADVICE =
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 
 export function refusedBy(refusal: Refusal, host: string): RefusedError {
-    const { stage = "planning the operation", what, evidence, topic, advice, begun = false, saysAll } = refusal;
-    const effect = saysAll === true ? undefined : unchanged(begun);
+    const { stage = "planning the operation", what, evidence, topic, advice, begun = false, statesEffect } = refusal;
+    const effect = statesEffect === true ? undefined : unchanged(begun);
     return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: [effect, advice], topic });
 }

@@ -10,7 +10,7 @@ import { partsOf } from "../../model/owner";
 import { TURN_ANNOTATIONS, unfinishedWork } from "../../model/turn";
 import { clusterProblems, type Exempt, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions } from "../state/controller-versions";
-import { awayIn, mostAway } from "../state/pool";
+import { unavailableIn, unavailableLimitFor } from "../state/pool";
 import { type NodeInCluster, ownUnfinishedWork } from "../state/unfinished-turn";
 
 export interface RolloutSituation extends NodeInCluster {
@@ -109,10 +109,10 @@ function exhaustedPool({
     departing,
 }: RolloutSituation): string[] {
     if (pool === undefined) return [];
-    const unavailable = awayIn(pool.name, nodes).filter(
+    const unavailable = unavailableIn(pool.name, nodes).filter(
         (name) => ![...inProgress, ...departing.nodeNames].includes(name),
     );
-    return unavailable.length < mostAway(pool, nodeName, nodes)
+    return unavailable.length < unavailableLimitFor(pool, nodeName, nodes)
         ? []
         : [`maxUnavailable is used up by ${unavailable.join(", ")}`];
 }

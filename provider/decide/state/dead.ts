@@ -9,7 +9,7 @@ import { type Life, lifeOf, type Traces } from "./alive";
 import type { Exempt } from "./cluster-health";
 
 /** Finds the node's Node object and etcd member. Ignores a Node of the same name on another machine. */
-export function tracesOf({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): Traces {
+export function findNodeAndMember({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): Traces {
     const node = nodeNamed(cluster.nodes, nodeName);
     return {
         node: ["", machineId].includes(node?.machineId) ? node : undefined,
@@ -22,7 +22,7 @@ export function tracesOf({ nodeName, machineId, memberId }: KnownNode, cluster: 
  * kubelet nor k0s has renewed a Lease for a minute (safety.md 25).
  */
 export function livenessOf(identity: KnownNode, cluster: ClusterFacts): Life {
-    const traces = tracesOf(identity, cluster);
+    const traces = findNodeAndMember(identity, cluster);
     const life = lifeOf(traces, cluster);
     const { member } = traces;
     if (life.life !== "dead" || member === undefined || heartbeatAge(member, cluster) >= DEAD_AFTER) return life;
@@ -37,7 +37,7 @@ export function isErasedHostOf({ peerHosts, name }: Member, host: HostFacts): bo
 
 /** True if the node's etcd member is healthy and its Node is Ready. It may lack one of the two, but not both. */
 export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
-    const { node, member } = tracesOf(identity, cluster);
+    const { node, member } = findNodeAndMember(identity, cluster);
     if (node === undefined && member === undefined) return false;
     return (node?.ready ?? true) && (member === undefined || member.health === "healthy");
 }

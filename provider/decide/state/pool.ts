@@ -5,7 +5,7 @@ import { unavailableLimit } from "../../model/pool";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../host/names";
 
 /** The names of the pool's unavailable Nodes: NotReady for any reason, or cordoned by pulumi-mke. */
-export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
+export function unavailableIn(pool: string, nodes: readonly NodeObject[]): string[] {
     return membersOf(pool, nodes)
         .filter(isAway)
         .map(({ name }) => name);
@@ -15,7 +15,11 @@ export function awayIn(pool: string, nodes: readonly NodeObject[]): string[] {
  * How many of the pool's nodes may be unavailable while this one is changed. A node that is already unavailable is not limited,
  * because repairing or removing it only helps the pool.
  */
-export function mostAway({ name, maxUnavailable }: PoolInputs, nodeName: string, nodes: readonly NodeObject[]): number {
+export function unavailableLimitFor(
+    { name, maxUnavailable }: PoolInputs,
+    nodeName: string,
+    nodes: readonly NodeObject[],
+): number {
     const own = nodeNamed(nodes, nodeName);
     if (own === undefined || isAway(own)) return Infinity;
     // Count this Node even if it has no pool annotation yet.

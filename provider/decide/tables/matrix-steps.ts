@@ -1,5 +1,5 @@
 import type { NodeKind } from "../../model/inputs";
-import type { Mending } from "./mending";
+import type { RepairKind } from "./mending";
 import type { Verdict } from "./verdicts";
 
 export type Scenario = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
@@ -8,7 +8,7 @@ export type NodeOperation = "add" | "remove";
 /** The steps that add a node. */
 export interface AddSteps {
     /** `join`: a normal join. Any other kind adopts or repairs an existing node. */
-    readonly kind: "join" | Exclude<Mending, "start">;
+    readonly kind: "join" | Exclude<RepairKind, "start">;
     /** Before anything else, delete the EtcdMember of the member that left. */
     readonly cleanStaleObject: boolean;
 }

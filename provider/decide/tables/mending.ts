@@ -6,16 +6,16 @@
  * - `start`: first enables and starts the stopped service.
  * - `restart`: first restarts the service, so that the Node registers.
  */
-export type Mending = "adopt" | "wait-ready" | "start" | "restart";
+export type RepairKind = "adopt" | "wait-ready" | "start" | "restart";
 
 /**
  * What `update` does about drift (safety.md 12, 13). `finish` completes an interrupted join. `rebuild` removes the node
  * and joins it again under one lock, if docs/node-matrix.md allows both. `fail` requires manual repair.
  */
-export type RepairAction = "nothing" | Mending | "finish" | "rebuild" | "fail";
+export type RepairAction = "nothing" | RepairKind | "finish" | "rebuild" | "fail";
 
-const MENDINGS: readonly RepairAction[] = ["adopt", "wait-ready", "start", "restart"] satisfies readonly Mending[];
+const MENDINGS: readonly RepairAction[] = ["adopt", "wait-ready", "start", "restart"] satisfies readonly RepairKind[];
 
-export function isMending(action: RepairAction): action is Mending {
+export function isMending(action: RepairAction): action is RepairKind {
     return MENDINGS.includes(action);
 }

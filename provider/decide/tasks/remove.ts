@@ -4,7 +4,7 @@ import { planEndOfCluster } from "../plans/last-controller";
 import { type LeaveAlone, planRemove, type RemovePlan } from "../plans/plan";
 import { blocksJoin } from "../plans/predecessors";
 import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "../plans/refusal";
-import { isErasedHostOf, livenessOf, tracesOf } from "../state/dead";
+import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead";
 import { isOtherMachine } from "../state/identity";
 import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./facts";
 
@@ -76,12 +76,12 @@ export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
  */
 function responds({ host, loginRejected, cluster }: Situation, dead: DepartingNode): boolean {
     if (host === undefined) return loginRejected === true;
-    const { member } = tracesOf(dead, cluster);
+    const { member } = findNodeAndMember(dead, cluster);
     return !isOtherMachine(host, dead) && !(member && isErasedHostOf(member, host));
 }
 
 export function isHealthyMember({ state, cluster }: Facts): boolean {
-    return tracesOf(state, cluster).member?.health === "healthy";
+    return findNodeAndMember(state, cluster).member?.health === "healthy";
 }
 
 /** IDs of the unhealthy members that block the removal of this controller. Empty if it is unhealthy itself. */

@@ -175,7 +175,7 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, look
         ...refuse(drift.join("; "), [], topic, lookAgain),
         stage: "repairing",
         advice: `This is not repaired automatically. ${unchanged(hasBegun(facts)).effect} ${advice}`.trimEnd(),
-        saysAll: true,
+        statesEffect: true,
         stands: true,
         ...defined({ lookAgainFor }),
     };
@@ -199,7 +199,7 @@ function refuseOtherHostKey(facts: Facts): Refusal {
             "If the machine has a new key, or was replaced, set `connection.hostKey` of this resource to that key (on the host: " +
             "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`) and run `pulumi up` again. If the old node is still running and should be removed, change " +
             `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts)).effect}`,
-        saysAll: true,
+        statesEffect: true,
         ...(isKeyConfigured
             ? { stands: true }
             : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),

@@ -10,7 +10,7 @@ import { keyIn } from "../../model/intent";
 import type { DeclaredNode, Departures } from "../../model/manifest";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { identityOf, parseTaint } from "../host/taints";
-import { tracesOf } from "../state/dead";
+import { findNodeAndMember } from "../state/dead";
 import { droppedAmong } from "../state/departing";
 import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
@@ -37,7 +37,7 @@ export function planSuccession(run: DeleteInRun, cluster: ClusterFacts): Pick<Ha
     if (run.declared.length === 0) return { kind: "destroy", successors: [] };
     if (successor !== undefined && peers.includes(successor))
         return { kind: "replacement", successors: withNodes([successor]) };
-    const named = namedSuccessors(tracesOf(node, cluster).node);
+    const named = namedSuccessors(findNodeAndMember(node, cluster).node);
     const pools = peers
         .filter((one) => named.some((owner) => isResource(one, owner)))
         .map(({ component }) => component);

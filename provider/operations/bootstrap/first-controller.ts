@@ -14,7 +14,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";
 import { waitForCloudInit } from "../../stages/checks/new-host";
-import type { Founder } from "../../stages/service/first-controller";
+import type { BootstrapNode } from "../../stages/service/first-controller";
 import type { Prefetch } from "../create/prefetch";
 import { checkedDependents } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
@@ -55,21 +55,26 @@ async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<
         await rollBack(target, inputs, host);
         return undefined;
     }
-    const founder = await founderFor(target, inputs, plan, checkedDependents(run.dependents.of(inputs.owner), inputs));
-    if (isRefusal(founder)) throw refusedBy({ ...founder, begun: true }, inputs.host);
+    const bootstrapNode = await bootstrapNodeFor(
+        target,
+        inputs,
+        plan,
+        checkedDependents(run.dependents.of(inputs.owner), inputs),
+    );
+    if (isRefusal(bootstrapNode)) throw refusedBy({ ...bootstrapNode, begun: true }, inputs.host);
     const confirm = async (): Promise<void> => {
         const again = await decide();
         if (again.kind === "bootstrap") return;
         throw refusedBy({ ...(isRefusal(again) ? again : refuseBootstrap([again.why])), begun: true }, inputs.host);
     };
     const binary = {
-        host: founder.target,
-        path: founder.inputs.k0s.installPath,
+        host: bootstrapNode.target,
+        path: bootstrapNode.inputs.k0s.installPath,
         version: plan.version,
         arch: host.arch,
     };
-    await bootstrapController(founder, { confirm, onStarted: () => prefetch.supplyDependents(binary) });
-    return { token: ticket.id, installedBinary: founder.progress.installedBinary };
+    await bootstrapController(bootstrapNode, { confirm, onStarted: () => prefetch.supplyDependents(binary) });
+    return { token: ticket.id, installedBinary: bootstrapNode.progress.installedBinary };
 }
 
 /**
@@ -86,16 +91,16 @@ function refuseConcurrentBootstrap({ host, staleTickets }: BootstrapPlan, { id }
  * Builds the context for bootstrapping the first controller (the "founder"), or refuses if one of the other hosts could
  * not join it later. That check is skipped when resuming an interrupted bootstrap, which must be finished.
  */
-async function founderFor(
+async function bootstrapNodeFor(
     target: HostView,
     inputs: NodeInputs,
     plan: BootstrapPlan,
     others: readonly NodeInputs[],
-): Promise<Founder | Refusal> {
+): Promise<BootstrapNode | Refusal> {
     const joiners = await openJoiners(others, plan.version);
-    const founder = founderOf(target, inputs, plan, joiners);
+    const bootstrapNode = founderOf(target, inputs, plan, joiners);
     const hasBegun = ticketOn(plan.host)?.operation !== undefined;
-    return (hasBegun ? undefined : await refuseJoiners(founder, plan, joiners)) ?? founder;
+    return (hasBegun ? undefined : await refuseJoiners(bootstrapNode, plan, joiners)) ?? bootstrapNode;
 }
 
 function founderOf(
@@ -103,7 +108,7 @@ function founderOf(
     inputs: NodeInputs,
     { host, nodeName, peerAddress, version, keepsRunning }: BootstrapPlan,
     joiners: readonly Joiner[],
-): Founder {
+): BootstrapNode {
     const kubelets = [{ host, inputs }, ...joiners].filter((node) => node.inputs.role !== "controller");
     const balancer = balancerFor(
         kubelets.map((node) => node.host.arch),
@@ -133,6 +138,6 @@ export async function dryRunBootstrap(inputs: NodeInputs, others: readonly NodeI
     const target = openTarget({ inputs, state: {} });
     const plan = planBootstrap(await survey(target, inputs), inputs);
     if (plan.kind !== "bootstrap") return plan;
-    const founder = await founderFor(target, inputs, plan, others);
-    return isRefusal(founder) ? founder : { ...plan, steps: bootstrapController.titles(founder, {}) };
+    const bootstrapNode = await bootstrapNodeFor(target, inputs, plan, others);
+    return isRefusal(bootstrapNode) ? bootstrapNode : { ...plan, steps: bootstrapController.titles(bootstrapNode, {}) };
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { bothEnd } from "../../basics/both-end";
+import { settleAll } from "../../basics/settle-all";
 import { reasonOf } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import { inputsOnHost } from "../../decide/host/layout";
@@ -103,7 +103,7 @@ export class Prefetch {
         const dependents = checkedDependents(run.dependents.claim(own.owner, "join"), own);
         const joining = dependents.filter(({ host }) => !shareAddress([host], joined));
         const queue = new Queue(PARALLEL_COPIES);
-        this.toDependents = bothEnd(...joining.map((inputs) => queue.run(() => this.supply(inputs, source, access))));
+        this.toDependents = settleAll(...joining.map((inputs) => queue.run(() => this.supply(inputs, source, access))));
         return joining.length;
     }
 

@@ -29,9 +29,9 @@ export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
     if (!isRecorded && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
     const target = openTarget(node);
     const host = await (isRecorded ? probe(target, node) : probeOnce(target, node));
-    if (host === undefined) return isRecorded && withoutMachine(inputs);
+    if (host === undefined) return isRecorded && skipResetOrRefuse(inputs);
     if (!isRecorded && !isAfterEnd(host, state)) return false;
-    await resetOwn(node, target, host);
+    await resetIfOwned(node, target, host);
     return true;
 }
 
@@ -49,18 +49,18 @@ export async function wasErasedAtEnd(node: StoredNode): Promise<boolean> {
 }
 
 /** Resets the only controller although its k0s cannot start, which destroys the cluster. The program has explicitly allowed it. */
-export async function resetAlone(node: StoredNode, error: MkeError): Promise<void> {
+export async function resetOnlyController(node: StoredNode, error: MkeError): Promise<void> {
     const target = openTarget(node);
     const host = await probe(target, node);
     if (host === undefined) throw error;
     logOf(node.inputs).line(
         `${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`,
     );
-    await resetOwn(node, target, host);
+    await resetIfOwned(node, target, host);
     node.run.endedClusters.add(node.state.clusterId ?? "");
 }
 
-async function resetOwn({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
+async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
     const plan = planAfterEnd(host, inputs, state);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
     if (plan.kind === "leave-alone") {
@@ -96,7 +96,7 @@ function probeOnce(target: HostView, node: Node): Promise<HostFacts | undefined>
     });
 }
 
-function withoutMachine(inputs: NodeInputs): true {
+function skipResetOrRefuse(inputs: NodeInputs): true {
     if (inputs.onUnreachable !== "remove-from-cluster") {
         throw new ConnectionError({
             stage: "resetting",

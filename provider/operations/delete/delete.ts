@@ -30,7 +30,7 @@ import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
-import { removedAfterEnd, resetAlone, wasErasedAtEnd, withStateDeleteAdvice } from "./after-end";
+import { removedAfterEnd, resetOnlyController, wasErasedAtEnd, withStateDeleteAdvice } from "./after-end";
 import { beforeSuccessor } from "./delete-first";
 import { deleteInRun } from "./delete-in-run";
 import { awaitUnfinishedHandovers, handoverOf } from "./handover";
@@ -101,7 +101,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         abandon: (refusal) => {
             const guard = refuseEndOfCluster(deleteInRun(run, state));
             if (guard !== undefined) throw refusedBy(guard, node.state.host);
-            return resetAlone(node, refusal);
+            return resetOnlyController(node, refusal);
         },
     };
 }

@@ -13,7 +13,7 @@ import { addressOfKnown } from "../../decide/host/known-address";
 import { nodeNameOf, type peerAddressOf } from "../../decide/host/names";
 import type { SilentEtcd, TargetEtcd } from "../../decide/plans/plan";
 import { lifeOfKnown } from "../../decide/state/alive";
-import { tracesOf } from "../../decide/state/dead";
+import { findNodeAndMember } from "../../decide/state/dead";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Situation } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
@@ -156,7 +156,7 @@ async function mayHaveNewKey(session: Session, action: Action | undefined, clust
     const { inputs, state } = session;
     if (inputs.connection.hostKey !== undefined) return false;
     // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
-    const { member } = tracesOf(state, cluster);
+    const { member } = findNodeAndMember(state, cluster);
     if (lifeOfKnown({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster).life === "dead")
         return true;
     if (action !== "remove") return false;

@@ -53,11 +53,11 @@ const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,
     async (_: Machine, node: Node, deadline: Deadline) => {
-        const look = (): Promise<{ done: true } | { seen: string }> =>
+        const poll = (): Promise<{ done: true } | { seen: string }> =>
             withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
                 if (error instanceof LoneControllerError) return { seen: reasonOf(error) };
                 throw error;
             });
-        await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, look });
+        await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, poll });
     },
 );

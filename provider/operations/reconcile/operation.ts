@@ -8,7 +8,7 @@ import { machineOf } from "../../adapters/host/machine";
 import { openHost } from "../../adapters/ssh/pool";
 import { defined } from "../../basics/defined";
 import { directoriesToStore, inputsOnHost } from "../../decide/host/layout";
-import { awayIn, mostAway } from "../../decide/state/pool";
+import { unavailableIn, unavailableLimitFor } from "../../decide/state/pool";
 import { hasBegun } from "../../decide/tasks/facts";
 import { shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
@@ -46,12 +46,12 @@ export function withPoolSlot<T>(
     const { role, pool = isPooled && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
     if (pool === undefined || hasSlot === true) return action();
     let { nodes } = facts.cluster;
-    const unavailable = (): string[] => awayIn(pool.name, nodes).filter((name) => !departing.includes(name));
+    const unavailable = (): string[] => unavailableIn(pool.name, nodes).filter((name) => !departing.includes(name));
     const others = async (isFinal: boolean): Promise<readonly string[]> => {
         if (isFinal || unavailable().length > 0) nodes = await session.cluster.kube.nodes();
         return unavailable();
     };
-    const limit = mostAway(pool, facts.nodeName, facts.cluster.nodes);
+    const limit = unavailableLimitFor(pool, facts.nodeName, facts.cluster.nodes);
     return inSlot(session, { away: { pool: pool.name, node: facts.nodeName, limit, others } }, wasChanged, action);
 }
 

@@ -1,10 +1,10 @@
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, TimeoutError } from "../../basics/errors";
-import { tellingProgress } from "../../basics/progress";
+import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
 import { unlessLost } from "../../cluster/lost-hosts";
 import { hasHeartbeat } from "../../decide/state/alive";
-import { livenessOf, tracesOf } from "../../decide/state/dead";
+import { livenessOf, findNodeAndMember } from "../../decide/state/dead";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { KnownNode } from "../../model/outputs";
@@ -26,7 +26,7 @@ export const CLUSTER_SECONDS = 60;
 export async function probeHost({ probe, inputs, log }: Session, seconds: number, input?: string): Promise<Probed> {
     try {
         const limit = seconds === inputs.timeouts.connect ? "timeouts.connect" : input;
-        return { host: await tellingProgress(log, PROBE_STAGE, Deadline.afterSeconds(seconds, limit), probe) };
+        return { host: await withProgressLog(log, PROBE_STAGE, Deadline.afterSeconds(seconds, limit), probe) };
     } catch (error) {
         if (error instanceof ConnectionError) return { failure: error };
         throw error;
@@ -75,7 +75,7 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
 }
 
 function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
-    const { node, member } = tracesOf(known, cluster);
+    const { node, member } = findNodeAndMember(known, cluster);
     return node !== undefined || member !== undefined;
 }
 
@@ -84,7 +84,7 @@ function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
  * `wait` (healthy, or not joined yet).
  */
 function verdictOn(known: KnownNode, action: Action, cluster: ClusterFacts): "dead" | "dying" | "wait" {
-    const { node, member } = tracesOf(known, cluster);
+    const { node, member } = findNodeAndMember(known, cluster);
     if (!hasTraces(known, cluster)) return action === "remove" ? "dead" : "wait";
     if (livenessOf(known, cluster).life === "dead") return "dead";
     const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";

@@ -4,7 +4,7 @@
  */
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { Succession } from "../../decide/plans/predecessors";
-import { tracesOf } from "../../decide/state/dead";
+import { findNodeAndMember } from "../../decide/state/dead";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";
@@ -60,7 +60,7 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: Departing
     const stored = run.program.replacements.beside(inputs, clusterId).find(({ old }) => old === dead)?.old;
     const { hostKey: _, ...connection } = inputs.connection;
     const { nodeName: _name, privateAddress: _address, ...shared } = inputs;
-    const hasKubelet = inputs.role === "controller" && tracesOf(dead, cluster).node !== undefined;
+    const hasKubelet = inputs.role === "controller" && findNodeAndMember(dead, cluster).node !== undefined;
     const own: NodeInputs = stored
         ? run.removalInputs(stored)
         : {

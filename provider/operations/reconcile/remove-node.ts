@@ -16,6 +16,7 @@ interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
 export function removalOf(round: PoolRound<RemovePlan>, options: RemovalOptions): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
     const { recordAs = "remove", ...more } = options;
+    // `scenario` classifies the probed host, so an unreachable host has none.
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
     const operation = { ...operationOf(round), isRepair, ...more };
     const host = plan.touchesHost ? facts.host && onHost(operation, session, facts.host) : undefined;

@@ -5,13 +5,13 @@ import { defined } from "../../basics/defined";
 import { InputError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import { optional } from "../../basics/optional";
-import { tellingProgress } from "../../basics/progress";
+import { withProgressLog } from "../../basics/progress";
 import type { Pins } from "../../cluster/agreement";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
 import { unlessLost } from "../../cluster/lost-hosts";
 import { controllersNamedBy } from "../../cluster/named-controllers";
-import { glanceAt } from "../../cluster/shared-controller";
+import { probeShared } from "../../cluster/shared-controller";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
 import { addressesOf } from "../../model/addresses";
@@ -143,7 +143,7 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
         },
     };
     const release = target.keep();
-    const cluster = await tellingProgress(
+    const cluster = await withProgressLog(
         log,
         "finding a helper controller",
         Deadline.afterSeconds(seconds),
@@ -183,7 +183,7 @@ async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
     const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(briefSeconds(node.inputs))];
     const probe = (): Promise<HostFacts> => target.probe(paths, deadline);
     if (role === "worker") return probe();
-    const facts = await glanceAt({ controller: { host, connection }, paths }, openHost, probe);
+    const facts = await probeShared({ controller: { host, connection }, paths }, openHost, probe);
     return connection.hostKey !== undefined || [undefined, facts.hostKey].includes(node.state.hostKey)
         ? facts
         : probe();

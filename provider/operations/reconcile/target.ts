@@ -6,7 +6,7 @@ import { Deadline } from "../../basics/deadline";
 import { rowLog } from "../../basics/diagnostics";
 import { ConnectionError, HostKeyError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
-import { tellingProgress } from "../../basics/progress";
+import { withProgressLog } from "../../basics/progress";
 import { inputsOnHost } from "../../decide/host/layout";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
@@ -32,7 +32,7 @@ export function probeTarget(
 ): Promise<HostFacts> {
     const probe = async (deadline: Deadline): Promise<HostFacts> =>
         followLayout(target, node, await target.probe(expectedPaths(node), deadline), deadline);
-    return tellingProgress(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
+    return withProgressLog(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
 }
 
 /** Probes the directories in `inputs`, with a short timeout and without logging progress. */

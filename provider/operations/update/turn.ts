@@ -5,7 +5,7 @@ import { disrupts, withoutRepairs } from "../../decide/plans/sequence";
 import { describeStop } from "../../decide/plans/turn-blockers";
 import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { adviceAmong, WOBBLE_MS } from "../../decide/state/cluster-health";
-import { mostAway } from "../../decide/state/pool";
+import { unavailableLimitFor } from "../../decide/state/pool";
 import { isSoundBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
@@ -56,7 +56,7 @@ export function queueOf({ session: { run }, facts: { inputs, nodeName, cluster }
     if (inputs.role !== "worker") return { group: "controllers", limit: 1, resumes };
     const { pool = isPooled(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
-        return { group: `pool ${pool.name}`, limit: mostAway(pool, nodeName, cluster.nodes), resumes };
+        return { group: `pool ${pool.name}`, limit: unavailableLimitFor(pool, nodeName, cluster.nodes), resumes };
     // Each component has its own settings, so it gets its own canary node. Standalone workers form one group.
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", resumes };
 }

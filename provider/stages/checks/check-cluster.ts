@@ -43,7 +43,7 @@ export const requireStableCluster = stage(
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
-            look: async () => {
+            poll: async () => {
                 const mayReuse = isFirst && hasRecentFacts(operation);
                 isFirst = false;
                 if (mayReuse) {
@@ -89,7 +89,7 @@ export const verifyMembership = stage(
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
-            look: async () => {
+            poll: async () => {
                 const { facts, moving } = await readWithExemptions(operation, exempt, watch, deadline);
                 const found = facts.members.map((member) => member.id);
                 const differing = describeDifference(expected, found);

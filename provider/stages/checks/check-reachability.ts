@@ -2,7 +2,7 @@ import type { HostView } from "../../adapters/host";
 import { addressesOf, shareAddress, withPort } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
-import { Deadline, type Look, waitFor } from "../../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ConnectionError, reasonOf, RefusedError, TimeoutError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { type HostOperation, runsWorkloads } from "../operation";
@@ -94,12 +94,12 @@ function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation)
  * target.
  */
 function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
-    const look = async (): Promise<Look<string[]>> => {
+    const poll = async (): Promise<PollResult<string[]>> => {
         const closed = await closedAmong(paths, Deadline.after(PROBE_TIMEOUT));
         const seen = `waiting for the load balancer to have a healthy target: ${closed.join("; ")}`;
         return closed.length === 0 || deadline.expired ? { done: closed } : { seen };
     };
-    return waitFor({ stage: "checking reachability", deadline, look, interval: 2000 });
+    return waitFor({ stage: "checking reachability", deadline, poll, interval: 2000 });
 }
 
 /** Returns the controllers that are reachable etcd members. The others' firewalls are irrelevant to the join. */

@@ -6,7 +6,7 @@
 import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { stopIfCancelled } from "../../basics/cancel-scope";
-import { Deadline, type Look, waitFor } from "../../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError, unchanged } from "../../basics/errors";
 import { sampleAddress } from "../../cluster/external-address";
 import {
@@ -140,7 +140,7 @@ function untilCovered(
     const { inputs, target, log } = operation;
     const started = performance.now();
     let known: Coverage = "unknown";
-    const look = async (): Promise<Look<Coverage>> => {
+    const poll = async (): Promise<PollResult<Coverage>> => {
         const previous = known;
         known = latestEvidence(previous, await sampleCoverage(operation, departure));
         if (known === "sole" && previous !== "sole" && reason === "removal" && target !== undefined)
@@ -148,7 +148,7 @@ function untilCovered(
         const waits = !deadline.expired && performance.now() - started < (WARM_UP[reason][known] ?? 0);
         return waits ? { seen: "waiting for the load balancer to use a controller that stays" } : { done: known };
     };
-    return waitFor({ stage: CHECKING, host: inputs.host, deadline, look, interval: 5000, maxInterval: 10_000 });
+    return waitFor({ stage: CHECKING, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
 }
 
 /** Rejects new connections to this controller until another one responds at the address. */
@@ -162,14 +162,14 @@ async function requireFailover(operation: Controller, departure: Departure): Pro
     if ((await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline())) !== true)
         throw refusal(operation, `${FINDINGS.sole}, and testing a failover requires SSH and iptables on it`);
     log.warn(`testing a failover: this controller rejects new API connections for up to ${seconds} s`);
-    const look = async (): Promise<Look<string>> => {
+    const poll = async (): Promise<PollResult<string>> => {
         if ((await sampleCoverage(operation, departure)) === "covered") return { done: "it fails over" };
         if (!deadline.expired) return { seen: "no failover yet" };
         const effect = `The test failed new connections to that address for about ${seconds} s, and a retry repeats it. The controller stays.`;
         throw refusal(operation, `${FINDINGS.sole}, and did not fail over in a test`, { effect });
     };
     try {
-        return await waitFor({ stage: CHECKING, deadline, look, interval: 2000 });
+        return await waitFor({ stage: CHECKING, deadline, poll, interval: 2000 });
     } finally {
         await target?.rejectConnections(rule, 0, commandDeadline());
     }

@@ -1,5 +1,5 @@
 /** A new machine may still be changing when it first accepts a login. */
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { HostChangedError } from "../../basics/errors";
 import { keepingName } from "../../decide/host/names";
 import type { HostFacts } from "../../model/host";
@@ -15,7 +15,7 @@ export const waitForCloudInit = milestone(
     WAITING,
     ({ timeouts }) => timeouts.connect,
     async (machine: Machine, deadline: Deadline) => {
-        const look = async (): Promise<Look<boolean>> => {
+        const poll = async (): Promise<PollResult<boolean>> => {
             const isRunning = (await probeOf(machine)).runsCloudInit === true;
             return isRunning && !deadline.expired ? { seen: "it is still running" } : { done: !isRunning };
         };
@@ -23,7 +23,7 @@ export const waitForCloudInit = milestone(
             stage: WAITING,
             host: machine.target.address,
             deadline,
-            look,
+            poll,
             interval: 2000,
         });
         return answer(hasFinished, hasFinished ? undefined : withWarning("it is still running; continuing without it"));

@@ -1,6 +1,6 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
-import { type ClockLook, preflightFor, preflightProblems } from "../../decide/host/preflight";
+import { type ClockReading, preflightFor, preflightProblems } from "../../decide/host/preflight";
 import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import type { Installation, Machine } from "../operation";
@@ -20,7 +20,7 @@ export interface Candidate extends Installation {
      * For the clock skew check if there is no API server yet: when the host probe started and ended, by the future API
      * server's clock.
      */
-    readonly look?: ClockLook;
+    readonly look?: ClockReading;
 }
 
 /** Host-level checks of a host that is about to receive a fresh k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes nothing. */
@@ -54,7 +54,7 @@ export async function lookAtClock(
     { hostFacts, inputs, target }: Machine,
     kube: Kube,
     deadline: Deadline,
-): Promise<{ readonly host: HostFacts; readonly look?: ClockLook }> {
+): Promise<{ readonly host: HostFacts; readonly look?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
     const asked = kube.now();
     const { clock } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);

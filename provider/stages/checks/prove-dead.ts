@@ -1,7 +1,7 @@
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { livenessOf, tracesOf } from "../../decide/state/dead";
+import { livenessOf, findNodeAndMember } from "../../decide/state/dead";
 import type { ClusterFacts } from "../../model/cluster";
 import type { KnownNode } from "../../model/outputs";
 import type { Operation } from "../operation";
@@ -16,7 +16,7 @@ export async function proveDead(
     facts: ClusterFacts,
 ): Promise<void> {
     requireDead({ inputs }, identity, facts);
-    const peers = tracesOf(identity, facts).member?.peerHosts ?? [];
+    const peers = findNodeAndMember(identity, facts).member?.peerHosts ?? [];
     const ports = await Promise.all(
         peers.map((peer) => helper.reach(peer, PORTS.etcdPeer, Deadline.after(PEER_TIMEOUT))),
     );

@@ -3,7 +3,7 @@
  * "in rotation" while the load balancer routes connections to it.
  */
 import { externalServerOf } from "../../adapters/k0s/api-address";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { hasResponse, isInRotation, respondersIn } from "../../decide/state/external-address";
 import { type AddressSample, shareAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
@@ -43,12 +43,12 @@ export const waitForRotation = onlyIf(
                 deadline,
                 interval: 2000,
                 advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.beforeStop\`. ${overrideAdvice(operation.nodeName)}`,
-                look: () => (CHECK.balanced in expectedOf(operation) ? probeRotation : probeAddress)(operation),
+                poll: () => (CHECK.balanced in expectedOf(operation) ? probeRotation : probeAddress)(operation),
             }),
     ),
 );
 
-async function probeRotation(operation: HostOperation): Promise<Look<string>> {
+async function probeRotation(operation: HostOperation): Promise<PollResult<string>> {
     const { clusterFacts, peerAddress } = operation;
     // Treat the member as healthy, because `clusterFacts` may have been read before the member recovered.
     const members = clusterFacts.members
@@ -60,7 +60,7 @@ async function probeRotation(operation: HostOperation): Promise<Look<string>> {
         : { seen: "the load balancer does not use this controller again" };
 }
 
-async function probeAddress(operation: HostOperation): Promise<Look<string>> {
+async function probeAddress(operation: HostOperation): Promise<PollResult<string>> {
     return hasResponse(await sample(operation, hasResponse))
         ? { done: "the external address responds" }
         : { seen: "spec.api.externalAddress reaches no API server, although it did before this change" };

@@ -85,7 +85,7 @@ async function verifyArtifact(operation: HostOperation, artifact: string, deadli
         host: operation.inputs.host,
         deadline: deadline.within(REGISTRY_TIMEOUT),
         advice: unchanged(operation.begunBefore),
-        look: async () => {
+        poll: async () => {
             const { digest } = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
             return { done: digest };
         },

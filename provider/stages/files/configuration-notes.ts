@@ -58,7 +58,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
 }
 
 /** Logs the custom etcd directories, which `k0s reset` does not empty. */
-export function tellEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster" | "log">): void {
+export function logEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster" | "log">): void {
     const directories = etcdDirectoriesIn(cluster.config);
     if (directories.length === 0) return;
     log.line(

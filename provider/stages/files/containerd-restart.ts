@@ -21,7 +21,7 @@ export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }
         stage: STAGE,
         host: target.address,
         deadline,
-        look: async () => {
+        poll: async () => {
             if ((await readPid()) !== before) return { done: "restarted" };
             return restartDeadline.expired
                 ? { done: nothingToDo("no restart is pending") }

@@ -3,7 +3,7 @@ import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { HostOperation, Machine } from "../operation";
-import { notePut, putOn } from "../record-operation";
+import { notePut, createdOn } from "../record-operation";
 
 /** The state of one path on the helper (the existing controller that files are copied from) and on the target host. */
 export interface BothSides {
@@ -65,7 +65,7 @@ export function missingDirectories(
     const wanted = [...new Set(paths.flatMap(directoriesAbove))].sort(
         (a, b) => depth(a) - depth(b) || (a < b ? -1 : 1),
     );
-    const made = putOn(operation)?.directories ?? [];
+    const made = createdOn(operation)?.directories ?? [];
     return wanted.flatMap((path) => {
         const sides = seen.get(path);
         const isNew = sides?.target.kind === "absent" || made.includes(path);
@@ -75,7 +75,7 @@ export function missingDirectories(
 
 /** True if pulumi-mke created this file, according to its state file on the host. */
 export function isOurs(operation: Machine, path: string): boolean {
-    return putOn(operation)?.files.includes(path) === true;
+    return createdOn(operation)?.files.includes(path) === true;
 }
 
 /**

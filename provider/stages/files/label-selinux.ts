@@ -4,7 +4,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import type { Installation, Machine } from "../operation";
-import { notePut, putOn } from "../record-operation";
+import { notePut, createdOn } from "../record-operation";
 import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -47,7 +47,7 @@ export const relabelSelinux = onlyIf(
 
 /** Deletes the rules that pulumi-mke added, if they still exist. */
 export async function unlabelSelinux(machine: Machine, deadline: Deadline): Promise<void> {
-    const ours = putOn(machine)?.selinux ?? [];
+    const ours = createdOn(machine)?.selinux ?? [];
     if (ours.length === 0) return;
     const { material } = machine.target;
     const present = (await material.selinuxRules(deadline)).map(({ pattern }) => pattern);

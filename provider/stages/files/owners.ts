@@ -3,7 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError, unchanged } from "../../basics/errors";
 import type { HostFile } from "../../model/inputs";
 import type { Installation } from "../operation";
-import { putOn } from "../record-operation";
+import { createdOn } from "../record-operation";
 
 /** The users that `k0s install controller` creates, each with a group of the same name (k0s 1.36.3). */
 const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler", "keepalived"];
@@ -50,7 +50,7 @@ export function ownedNow(operation: Installation, path: OwnedPath): OwnedPath {
 
 /** The entries of `files` that pulumi-mke wrote and whose owners are created by `k0s install`. */
 export function filesForK0s(operation: Installation): OwnedPath[] {
-    const ours = putOn(operation)?.files ?? [];
+    const ours = createdOn(operation)?.files ?? [];
     return Object.entries(operation.inputs.files)
         .map(([path, file]) => ownedPath(path, file))
         .filter((file) => ours.includes(file.path) && isForK0s(operation, file));

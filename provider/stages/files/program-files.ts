@@ -11,7 +11,7 @@ import { isBundle, partialDirectory, prefetchedBundle, previousBundle } from "..
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { Installation } from "../operation";
-import { filesNoted, noteFiles, putOn } from "../record-operation";
+import { filesNoted, noteFiles, createdOn } from "../record-operation";
 import { milestone, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { directoriesAbove, isOurs } from "./copy-files";
@@ -96,7 +96,7 @@ export const dropFiles = onlyIf(
             const gone = unwanted.filter((path) => !needed.includes(path));
             if (gone.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
             const above = gone.flatMap(directoriesAbove);
-            const directories = (putOn(operation)?.directories ?? []).filter((path) => above.includes(path));
+            const directories = (createdOn(operation)?.directories ?? []).filter((path) => above.includes(path));
             await operation.held.prove();
             const innerFirst = [...directories].sort((a, b) => b.length - a.length);
             const left = await operation.target.material.remove(gone, innerFirst, deadline);

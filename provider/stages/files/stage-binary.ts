@@ -4,7 +4,7 @@ import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, RefusedError } from "../../basics/errors";
-import { copyLent } from "../../cluster/lent-file";
+import { copyFromHelper } from "../../cluster/lent-file";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
 import { proxyIn } from "../../model/proxy";
@@ -170,7 +170,7 @@ export async function copyFrom(
     const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
     if (refusal !== undefined)
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
-    await copyLent(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
+    await copyFromHelper(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
         target.putExecutable(path, content, { size, ...defined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;

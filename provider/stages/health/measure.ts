@@ -1,5 +1,5 @@
 /** Measures a node's health. The callers decide which checks must pass. */
-import { type Look, waitFor } from "../../basics/deadline";
+import { type PollResult, waitFor } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
 import { failingIn, nodeConditions } from "../../decide/state/health";
 import { podHealth, type SystemFacts } from "../../decide/state/system-pods";
@@ -34,7 +34,7 @@ export function measureNetwork(
 ): Promise<NodeHealth> {
     return withProbePod(observed.cluster, node, async (probe) => {
         const startDeadline = deadline.within(POD_START_TIMEOUT);
-        const look = async (): Promise<Look<NodeHealth>> => {
+        const poll = async (): Promise<PollResult<NodeHealth>> => {
             const health = await probe.poll();
             const { status, what = "" } = health[CHECK.address] ?? PASSED;
             if (status === "failing" && !startDeadline.expired) return { seen: what };
@@ -47,6 +47,6 @@ export function measureNetwork(
                 ? { done: { ...health, ...traffic } }
                 : { seen: "the probe pod was deleted" };
         };
-        return waitFor({ stage, host: node.name, deadline, look });
+        return waitFor({ stage, host: node.name, deadline, poll });
     });
 }

@@ -2,7 +2,7 @@
  * A healthy node is removed only once a successor, a new node that replaces it, passes the same health checks
  * (safety.md 31).
  */
-import { Deadline, type Look, waitFor } from "../../basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError, TimeoutError, unchanged } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { Queues } from "../../basics/queue";
@@ -63,7 +63,7 @@ export const proveSuccessors = stage(
         if (provenAt !== undefined && performance.now() - provenAt < FRESH_FOR) return nothingToDo("just checked");
         const wait = { stage: STAGE, deadline: provenAt === undefined ? limit : limit.within(RECHECK_TIMEOUT) };
         let names: string[] = [];
-        const look = async (): Promise<Look<string>> => {
+        const poll = async (): Promise<PollResult<string>> => {
             const nodes = await cluster.kube.nodes();
             const old = nodeNamed(nodes, nodeName);
             if (old === undefined) return { done: `Node ${nodeName} no longer exists` };
@@ -89,7 +89,7 @@ export const proveSuccessors = stage(
             return { seen: shortList(reasons.map((reason) => redactedLine(reason, inputs))) };
         };
         try {
-            const outcome = await waitFor({ ...wait, interval: 2000, maxInterval: 10_000, isReversible: true, look });
+            const outcome = await waitFor({ ...wait, interval: 2000, maxInterval: 10_000, isReversible: true, poll });
             progress.successorProvenAt = performance.now();
             return outcome;
         } catch (error) {

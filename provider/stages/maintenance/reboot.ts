@@ -1,4 +1,4 @@
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import {
     CommandError,
     ConnectionError,
@@ -77,18 +77,21 @@ export const waitForBoot = milestone(
             deadline,
             interval: 1000,
             advice: "Check the machine's console, or raise `maintenance.rebootTimeout`.",
-            look: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(whileBooting),
+            poll: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(whileBooting),
         }),
 );
 
-async function checkBoot({ target, inputs, hostFacts }: HostOperation, deadline: Deadline): Promise<Look<string>> {
+async function checkBoot(
+    { target, inputs, hostFacts }: HostOperation,
+    deadline: Deadline,
+): Promise<PollResult<string>> {
     const { bootId } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
     if (bootId === undefined || bootId === hostFacts.bootId) return { seen: "the host has not gone down yet" };
     return { done: `boot ID ${bootId}` };
 }
 
 /** A host that shuts down or boots may reject logins and fail commands. */
-function whileBooting(error: unknown): Look<string> {
+function whileBooting(error: unknown): PollResult<string> {
     const isTransient = [ConnectionError, CommandError, TimeoutError].some((type) => error instanceof type);
     if (!isTransient || error instanceof HostKeyError) throw error;
     return { seen: reasonOf(error) };

@@ -36,7 +36,7 @@ async function untilMarkedLeft(
         host: inputs.host,
         deadline,
         topic: "interrupted-removal",
-        look: async () => {
+        poll: async () => {
             const joined = await joinedNow(cluster, object);
             return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "unset"}` };
         },

@@ -14,7 +14,7 @@ import {
     putCopies,
     readOnHelper,
 } from "../files/copy-files";
-import { notePut, putOn } from "../record-operation";
+import { notePut, createdOn } from "../record-operation";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
@@ -115,7 +115,7 @@ export const removeEtcdMaintenance = onlyIf(
         ({ timeouts }) => timeouts.stop,
         async (operation: Machine, deadline: Deadline) => {
             const { target } = operation;
-            const put = putOn(operation);
+            const put = createdOn(operation);
             for (const unit of put?.units ?? []) {
                 await target.material.unit("down", unit, deadline);
                 const files = (put?.files ?? []).filter((path) => isOfUnit(path, unit));
@@ -139,7 +139,7 @@ export const removeEtcdMaintenance = onlyIf(
 );
 
 function hasInstalledUnits(machine: Machine): boolean {
-    return (putOn(machine)?.units ?? []).length > 0;
+    return (createdOn(machine)?.units ?? []).length > 0;
 }
 
 /** Files named by a unit: of `EnvironmentFile=`, and absolute paths among the arguments of its commands. */

@@ -1,4 +1,4 @@
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import { normalAddress } from "../../model/addresses";
@@ -29,7 +29,7 @@ export const waitForVoter = milestone(
             host: operation.target.address,
             deadline,
             advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
-            look: () => checkVoter(operation, others, deadline),
+            poll: () => checkVoter(operation, others, deadline),
             // The join token is invalidated when this wait ends, so abandoning it could break the join.
             isUninterruptible: true,
         });
@@ -41,7 +41,7 @@ async function checkVoter(
     operation: HostOperation,
     others: readonly bigint[],
     deadline: Deadline,
-): Promise<Look<bigint>> {
+): Promise<PollResult<bigint>> {
     const members = await readMembers(operation.cluster);
     const member = members.find((candidate) => isJoiner(operation, others, candidate));
     if (member !== undefined) operation.progress.memberId = member.id;

@@ -1,7 +1,7 @@
 import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
 import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/state/etcd-verdict";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
@@ -38,7 +38,7 @@ export const moveLeadership = stage(
             host: target.address,
             deadline,
             isUninterruptible: true,
-            look: async () => {
+            poll: async () => {
                 const now = (await cluster.etcd.status()).leaderId;
                 return now !== undefined && now !== member.id ? { done: true } : { seen: "it is still the leader" };
             },
@@ -63,7 +63,7 @@ export const leaveBySpec = milestone(
             stage: STAGE,
             host: operation.inputs.host,
             deadline,
-            look: () => checkLeave(operation, member, stuckAt),
+            poll: () => checkLeave(operation, member, stuckAt),
             isUninterruptible: true,
         });
         if (end === "left") return `member ${memberIdToHex(member.id)} left`;
@@ -86,7 +86,7 @@ async function checkLeave(
     operation: Operation,
     member: Member,
     stuckAt: Deadline,
-): Promise<Look<"left" | "revoked" | "stuck">> {
+): Promise<PollResult<"left" | "revoked" | "stuck">> {
     if (!(await isMember(operation, member.id))) return { done: "left" };
     const object = (await operation.cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === member.id);
     // A controller that restarts while it is still a member revokes its leave (k0s#8141, observed in 1.36.3).
@@ -127,7 +127,7 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
         host: operation.inputs.host,
         deadline,
         isUninterruptible: true,
-        look: async () => {
+        poll: async () => {
             // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
             await operation.held.prove();
             await change();
@@ -144,7 +144,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         host: operation.inputs.host,
         deadline,
         isUninterruptible: true,
-        look: async () => {
+        poll: async () => {
             // The previous response may have been lost, and the lock may have expired if this process was suspended since.
             if (isAsked && !(await isMember(operation, member.id))) return { done: true };
             if (isAsked) await proveRemovable(operation, STAGE, member.id, "member-remove");
@@ -175,7 +175,7 @@ export const waitUntilLeft = stage(
             host: operation.inputs.host,
             deadline,
             topic: "leave-in-progress",
-            look: async () =>
+            poll: async () =>
                 (await isMember(operation, member.id))
                     ? { seen: `member ${memberIdToHex(member.id)} is still in etcd` }
                     : { done: true },

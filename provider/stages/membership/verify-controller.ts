@@ -1,6 +1,6 @@
 import { connectEtcd } from "../../adapters/etcd/client";
 import { connectKube } from "../../adapters/kube/client";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
@@ -21,7 +21,7 @@ export const verifyEtcdCluster = stage(
                 stage: "verifying the etcd cluster",
                 host: target.address,
                 deadline,
-                look: async () => ({ done: await etcd.status() }),
+                poll: async () => ({ done: await etcd.status() }),
             });
             if (own.clusterId !== cluster.helperFacts.etcdClusterId || own.memberId !== memberId) {
                 throw new RefusedError({
@@ -49,7 +49,7 @@ export const waitForEtcdMemberObject = stage(
             stage: "waiting for the EtcdMember",
             host: operation.target.address,
             deadline,
-            look: async () => {
+            poll: async () => {
                 const objects = await operation.cluster.kube.etcdMembers();
                 const object = objects.find((candidate) => candidate.memberId === memberId);
                 if (object === undefined) return { seen: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
@@ -71,7 +71,7 @@ export const waitForApi = stage(
             stage: "waiting for the API server",
             host: target.address,
             deadline,
-            look: () => readClusterId(operation, deadline),
+            poll: () => readClusterId(operation, deadline),
         });
         if (found !== cluster.helperFacts.clusterId) {
             throw new RefusedError({
@@ -85,7 +85,7 @@ export const waitForApi = stage(
 );
 
 /** Reads the API server's address on every attempt, because k0s may have just started with a different configuration. */
-async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<Look<string>> {
+async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
     const kube = await connectKube(target, inputs.dataDir, deadline);
     try {
         return (await kube.isReady("/readyz")) ? { done: await kube.clusterId() } : { seen: "/readyz is not ok" };

@@ -30,7 +30,7 @@ export async function untilReleaseReady(
         deadline,
         maxInterval: 5000,
         advice: "Check `kubectl get mkereleases -A -o yaml`; then run again: only the MkeConfig update remains.",
-        look: async () => {
+        poll: async () => {
             const [config, releases] = await Promise.all([cluster.kube.mke.config(), cluster.kube.mke.releases()]);
             if (config === undefined || decide(config.hosts, { ...inputs, peerAddress }).kind !== "patch")
                 return { done: nothingToDo("not needed") };
@@ -86,7 +86,7 @@ async function settle(operation: Operation, deadline: Deadline, quiet: number): 
         deadline,
         interval: 500,
         maxInterval: 5000,
-        look: async () => {
+        poll: async () => {
             const [config, workloads] = await Promise.all([
                 operation.cluster.kube.mke.config(),
                 readWorkloads(operation),

@@ -64,7 +64,7 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
         deadline,
         maxInterval: 5000,
         advice: "Run again; completed steps are skipped.",
-        look: async () => {
+        poll: async () => {
             const config = await cluster.kube.mke.config();
             if (config === undefined)
                 return {

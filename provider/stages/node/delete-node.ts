@@ -25,7 +25,7 @@ export const deleteNode = milestone(
             advice:
                 "Check the controller that owns the finalizer, or raise `timeouts.leave`. If that controller no longer exists, run " +
                 `\`kubectl patch node ${name} --type=merge -p '{"metadata":{"finalizers":null}}'\`. Then repeat the Pulumi command to finish the removal.`,
-            look: async () => {
+            poll: async () => {
                 const current = await kube.node(name);
                 if (current?.uid !== uid || current.finalizers === undefined) return { done: name };
                 return { seen: `Node ${name} is held by finalizers: ${current.finalizers.join(", ")}` };

@@ -122,7 +122,7 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
         interval: 500,
         isReversible: protectsWorkloads(operation.handover),
         advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
-        look: async () => {
+        poll: async () => {
             await prove();
             if ((await watch?.look()) === true) return { done: "stopped: the kubelet went down during the drain" };
             return drain.round();

@@ -1,5 +1,5 @@
 import type { Eviction, Kube, PodObject } from "../../adapters/kube";
-import type { Look } from "../../basics/deadline";
+import type { PollResult } from "../../basics/deadline";
 import { isBrieflyNotReady } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
@@ -34,7 +34,7 @@ export class Drain {
         private readonly prove: () => Promise<void>,
     ) {}
 
-    async round(): Promise<Look<Outcome>> {
+    async round(): Promise<PollResult<Outcome>> {
         const all = await this.kube.podsOn(this.nodeName);
         const { pods, returned } = this.select(podsToEvict(all, this.settings));
         const stuck = await this.stuckTerminating(pods);

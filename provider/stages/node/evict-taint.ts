@@ -1,5 +1,5 @@
 /** `drain.evictTaint` removes the pods that a drain leaves running, such as those of DaemonSets. */
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { counted, shortList } from "../../basics/text";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
@@ -25,9 +25,9 @@ export const applyEvictTaint = onlyIf(
             await operation.held.prove();
             await addTaint(operation, taint);
             const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
-            const look = (): Promise<Look<Outcome>> => checkPods(operation, taint);
+            const poll = (): Promise<PollResult<Outcome>> => checkPods(operation, taint);
             return withDrainPolicy(operation, () =>
-                waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, look }),
+                waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, poll }),
             );
         },
     ),
@@ -47,7 +47,7 @@ async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
     await changeTaints(operation, (current) => (has(current) ? current.taints : [...current.taints, taint]));
 }
 
-async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: NodeTaint): Promise<Look<Outcome>> {
+async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: NodeTaint): Promise<PollResult<Outcome>> {
     const [node, pods] = await Promise.all([kube.node(nodeName), kube.podsOn(nodeName)]);
     const evicts = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
     const leaving = pods.filter(({ mirror, tolerations = [] }) => evicts && !mirror && !tolerates(tolerations, taint));

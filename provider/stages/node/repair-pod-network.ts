@@ -1,5 +1,5 @@
 import { parseRouterConfig } from "../../adapters/k0s/router-config";
-import type { Look } from "../../basics/deadline";
+import type { PollResult } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import {
     assignedCidrs,
@@ -15,7 +15,7 @@ import { nothingToDo, type Outcome, withWarning } from "../stage";
 import type { NodeHost, PodWait } from "./node-host";
 
 /** The controller manager assigns pod CIDRs after the Node has registered. */
-export function withPodCidrs(node: NodeObject): Look<NodeObject> {
+export function withPodCidrs(node: NodeObject): PollResult<NodeObject> {
     return assignedCidrs(node).length > 0 ? { done: node } : { seen: `Node ${node.name} has no pod CIDR` };
 }
 

@@ -1,5 +1,5 @@
 import type { Kube, PodObject } from "../../adapters/kube";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { counted, shortList } from "../../basics/text";
 import { hasHeartbeat } from "../../decide/state/alive";
 import { type AttachedVolume, attachedVolumes, describeLeftAttached } from "../../decide/state/attached-volumes";
@@ -20,7 +20,7 @@ export const waitForDetach = stage(
     (operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline) => {
         const { cluster, nodeName, held } = operation;
         let hasWaited = false;
-        const look = async (): Promise<Look<Outcome>> => {
+        const poll = async (): Promise<PollResult<Outcome>> => {
             const node = await cluster.kube.node(nodeName);
             if (node === undefined || !hasWorkingKubelet(node)) return { done: NO_KUBELET };
             // Pods that the drain left running, such as those of DaemonSets, never release their volumes.
@@ -35,7 +35,7 @@ export const waitForDetach = stage(
         };
         const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
         return withDrainPolicy(operation, () =>
-            waitFor({ stage: STAGE, host: nodeName, deadline, interval: 500, maxInterval: 5000, advice, look }),
+            waitFor({ stage: STAGE, host: nodeName, deadline, interval: 500, maxInterval: 5000, advice, poll }),
         );
     },
 );

@@ -1,5 +1,5 @@
 import { PORTS } from "../../adapters/k0s/paths";
-import type { Deadline, Look } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { hasRenewed, hasSettled } from "../../decide/state/kubelet-start";
@@ -82,7 +82,7 @@ async function watchKubelet(
 ): Promise<void> {
     const { target, cluster, nodeName, progress, kind } = operation;
     const { stage: title, deadline } = wait;
-    const look = async (): Promise<Look<true>> => {
+    const poll = async (): Promise<PollResult<true>> => {
         const node = await cluster.kube.node(nodeName);
         const port = node?.kubeletPort ?? PORTS.kubelet;
         const listens = hasPort(await target.listeners(deadline), port);
@@ -99,7 +99,7 @@ async function watchKubelet(
     };
     const advice = (): string =>
         `Check the journal of k0s${kind}${alsoCheck()}, fix the cause, then run \`pulumi up\` again.`;
-    await explainedWait<true>(operation, { ...wait, look, advice });
+    await explainedWait<true>(operation, { ...wait, poll, advice });
 }
 
 /**

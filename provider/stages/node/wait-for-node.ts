@@ -1,4 +1,4 @@
-import type { Deadline, Look, WaitOptions } from "../../basics/deadline";
+import type { Deadline, PollResult, WaitOptions } from "../../basics/deadline";
 import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network";
 import { regressions } from "../../decide/state/health";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
@@ -38,7 +38,7 @@ export const waitForNode = afterNetworkCheck(
  * Like `waitForNode`, but keeps waiting for the Node even if Pulumi exits: the join token is revoked after this wait,
  * so the kubelet could not register later.
  */
-export const seeNodeJoin = afterNetworkCheck(
+export const waitForJoiningNode = afterNetworkCheck(
     milestone(
         STAGE,
         ({ timeouts }) => timeouts.ready,
@@ -99,7 +99,7 @@ const checkPodNetwork = onlyIf(
             const node = await explainedWait<NodeObject>(operation, {
                 stage: CHECKING,
                 deadline,
-                look: async () => {
+                poll: async () => {
                     last = await operation.cluster.kube.node(operation.nodeName);
                     return checkRegistration(operation, last, deadline, withPodCidrs);
                 },
@@ -136,7 +136,7 @@ function untilNodeReady(
     let last: NodeObject | undefined;
     return explainedWait<NodeObject>(operation, {
         ...wait,
-        look: async () => {
+        poll: async () => {
             last = await operation.cluster.kube.node(operation.nodeName);
             return checkRegistration(operation, last, wait.deadline, (found) =>
                 found.ready || isRegistrationEnough(operation, found)
@@ -160,8 +160,8 @@ async function checkRegistration(
     operation: HostOperation,
     node: NodeObject | undefined,
     deadline: Deadline,
-    checkOwnNode: (node: NodeObject) => Look<NodeObject>,
-): Promise<Look<NodeObject>> {
+    checkOwnNode: (node: NodeObject) => PollResult<NodeObject>,
+): Promise<PollResult<NodeObject>> {
     if (node?.ready !== true) refuseRenamed(operation);
     if (node === undefined) {
         await requireServiceStays(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);

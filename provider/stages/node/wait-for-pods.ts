@@ -52,7 +52,7 @@ export async function waitForPods(
 function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, gracePeriod: Deadline): Promise<NodePods> {
     return explainedWait(host, {
         ...wait,
-        look: async () => {
+        poll: async () => {
             const found = await readPods(host, node, wait.deadline);
             const { baseline = {} } = host.progress;
             // A Node that has registered again gets the `labels` input only at the end of its update. Until then,
@@ -86,7 +86,7 @@ function verifyNetwork(host: NodeHost, node: NodeObject, expected: NodeHealth, w
 function untilPodStarts(host: NodeHost, probe: ProbePod, expected: NodeHealth, wait: PodWait): Promise<NodeHealth> {
     return explainedWait(host, {
         ...wait,
-        look: async () => {
+        poll: async () => {
             const health = await probe.poll();
             return unmet(expected, health, wait) ?? { done: health };
         },
@@ -119,7 +119,7 @@ async function untilTrafficFlows(
         host: host.target.address,
         interval: 500,
         advice: podAdvice(host, wait, `the host's firewall, network policies, ${CHECK_NETWORK}`),
-        look: async () => {
+        poll: async () => {
             // The pod's address changes if its sandbox is restarted.
             const pod = probe.address === undefined ? {} : await untilPodStarts(host, probe, expected, wait);
             const health = { ...pod, ...(await checkTraffic(observed, probe.address, baseline)) };

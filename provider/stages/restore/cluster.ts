@@ -1,5 +1,5 @@
 /** The stages of a restore that bring the restored cluster's objects up to date. */
-import type { Deadline, Look } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { optional } from "../../basics/optional";
 import { NODE_LEASES, readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/helper";
@@ -41,7 +41,7 @@ async function cleanCluster(
     { plan, archive }: Restoration,
     cluster: ClusterConnection,
     deadline: Deadline,
-): Promise<Look<string[]>> {
+): Promise<PollResult<string[]>> {
     const { kube } = cluster;
     const facts = await readCluster(cluster, {}, deadline);
     const stale = staleAfterRestore(facts, plan, archive.facts);

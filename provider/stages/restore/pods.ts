@@ -1,5 +1,5 @@
 /** The last stage of a restore, for each node that runs pods. */
-import type { Deadline, Look } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import { describeNotReady } from "../../decide/state/readiness";
@@ -31,7 +31,7 @@ export const verifyWorkerPods = milestone(
             clusterFacts: { nodes: [] },
         });
         const advice = `Check \`kubectl describe node ${nodeName}\` and the log of k0s on ${worker.target.address}. ${RETRY}`;
-        const withNode = <T>(action: (host: NodeHost, node: NodeObject) => Promise<Look<T>>): Promise<T> =>
+        const withNode = <T>(action: (host: NodeHost, node: NodeObject) => Promise<PollResult<T>>): Promise<T> =>
             untilDone(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
                 const node = await cluster.kube.node(nodeName);
                 return node ? action(hostIn(cluster), node) : { seen: `Node ${nodeName} is not registered` };

@@ -1,6 +1,6 @@
 import type { Archive } from "../../adapters/backup/archive";
 import type { OpenHost } from "../../cluster/shared-controller";
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { silentLog } from "../../basics/log";
 import { type ClusterConnection, connectCluster } from "../../cluster/helper";
@@ -20,7 +20,7 @@ export interface Restoration extends Installation {
 export function untilDone<T>(
     { inputs, archive, openHost }: Restoration,
     { stage, advice, deadline }: { readonly stage: string; readonly advice: string; readonly deadline: Deadline },
-    action: (cluster: ClusterConnection) => Promise<Look<T>>,
+    action: (cluster: ClusterConnection) => Promise<PollResult<T>>,
 ): Promise<T> {
     const { host, connection, dataDir, k0s } = inputs;
     const { clusterId, caFingerprint } = archive.facts;
@@ -28,7 +28,7 @@ export function untilDone<T>(
         ...{ candidates: [{ host, connection }], target: undefined, pins: { clusterId, caFingerprint } },
         ...{ openHost, log: silentLog, dataDir, k0sPath: k0s.installPath },
     };
-    const look = async (): Promise<Look<T>> => {
+    const poll = async (): Promise<PollResult<T>> => {
         try {
             const cluster = await connectCluster(request, deadline);
             return await action(cluster).finally(() => cluster.close());
@@ -37,5 +37,5 @@ export function untilDone<T>(
             throw error;
         }
     };
-    return waitFor({ stage, host, deadline, look, maxInterval: 2000, advice });
+    return waitFor({ stage, host, deadline, poll, maxInterval: 2000, advice });
 }

@@ -1,4 +1,4 @@
-import { Deadline, type Look, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
+import { Deadline, type PollResult, throttled, waitFor, type WaitOptions } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { findingsIn } from "../../decide/host/k0s-log";
@@ -54,9 +54,9 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
             .join("\n"),
         advice: cause?.advice === undefined ? advice?.() : `${cause.advice} ${retry}`,
     });
-    const look = async (): Promise<Look<T>> => {
+    const poll = async (): Promise<PollResult<T>> => {
         await updateCause();
-        const found = await wait.look();
+        const found = await wait.poll();
         if ("done" in found || cause?.isPermanent !== true) return found;
         throw new CommandError({
             stage,
@@ -72,7 +72,7 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
         deadline.tell(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
     };
     try {
-        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(report), look });
+        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(report), poll });
     } catch (error) {
         if (!(error instanceof TimeoutError)) throw error;
         cause = await findCause(operation, pods, cause);

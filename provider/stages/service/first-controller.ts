@@ -2,7 +2,7 @@ import { installFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { argumentsIn, unitPath, withArguments } from "../../adapters/k0s/unit-file";
 import { openHost } from "../../adapters/ssh/pool";
-import type { Deadline, Look } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
 import { silentLog } from "../../basics/log";
 import { readCluster } from "../../cluster/cluster-view";
@@ -20,7 +20,7 @@ import { installWith, writeBlankToken, writeJoinGuard } from "./install-service"
 import { requireServiceStays } from "./service-stays";
 
 /** The first controller of a cluster that does not exist yet. */
-export interface Founder extends Installation {
+export interface BootstrapNode extends Installation {
     readonly version: string;
     readonly keepsRunning: boolean;
 }
@@ -33,7 +33,7 @@ const RESTARTS_TO_GIVE_UP = 3;
 export const recordBootstrap = stage(
     "recording the operation",
     COMMAND_SECONDS,
-    (founder: Founder, deadline: Deadline) => markHost(founder, recordOf(founder), deadline),
+    (bootstrapNode: BootstrapNode, deadline: Deadline) => markHost(bootstrapNode, recordOf(bootstrapNode), deadline),
 );
 
 /**
@@ -43,15 +43,15 @@ export const recordBootstrap = stage(
 export const installFirstService = stage(
     "installing k0s",
     COMMAND_SECONDS,
-    async (founder: Founder, deadline: Deadline) => {
-        const { peerAddress, hostFacts } = founder;
-        const inputs = await withSettledName(founder);
+    async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
+        const { peerAddress, hostFacts } = bootstrapNode;
+        const inputs = await withSettledName(bootstrapNode);
         const more = [
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
             ...(hostFacts.units.controller === undefined ? [] : ["--force"]),
         ];
         const flags = installFlags(inputs, peerAddress, more).filter((flag) => flag !== TOKEN_FLAG);
-        return installWith(founder, flags, deadline);
+        return installWith(bootstrapNode, flags, deadline);
     },
 );
 
@@ -59,28 +59,28 @@ export const installFirstService = stage(
 export const waitForCluster = milestone(
     WAITING,
     ({ timeouts }) => timeouts.etcdJoin,
-    async (founder: Founder, deadline: Deadline) => {
-        const look = async (): Promise<Look<string>> => {
-            await requireServiceStays(founder, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
-            return readClusterId(founder, deadline).catch((error: unknown) => {
+    async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
+        const poll = async (): Promise<PollResult<string>> => {
+            await requireServiceStays(bootstrapNode, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+            return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
                 if (error instanceof MkeError) return { seen: error.details.output ?? reasonOf(error) };
                 throw error;
             });
         };
         const advice = (): string =>
             "Check `journalctl -u k0scontroller` on the host, correct the inputs, and run `pulumi up` again.";
-        const id = await explainedWait(founder, {
+        const id = await explainedWait(bootstrapNode, {
             stage: WAITING,
             deadline,
             maxInterval: 1000,
-            look,
+            poll,
             advice,
         });
         return answer(id, id);
     },
 );
 
-async function readClusterId({ inputs }: Founder, deadline: Deadline): Promise<Look<string>> {
+async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Promise<PollResult<string>> {
     const { host, connection, dataDir, k0s } = inputs;
     const candidates = [{ host, connection }];
     const request = {
@@ -109,8 +109,8 @@ async function readClusterId({ inputs }: Founder, deadline: Deadline): Promise<L
 export const sealService = stage(
     SEALING,
     COMMAND_SECONDS,
-    async (founder: Founder, deadline: Deadline) => {
-        const { target, hostFacts } = founder;
+    async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
+        const { target, hostFacts } = bootstrapNode;
         const init = hostFacts.init === "openrc" ? "openrc" : "systemd";
         const path = unitPath(init, "controller");
         const unit = (await target.readFile(path, deadline))?.toString() ?? "";
@@ -124,10 +124,14 @@ export const sealService = stage(
                 advice,
             });
         }
-        await writeBlankToken(founder, deadline);
-        await writeJoinGuard(founder, deadline);
+        await writeBlankToken(bootstrapNode, deadline);
+        await writeJoinGuard(bootstrapNode, deadline);
         if (!args.includes(TOKEN_FLAG)) {
-            await putContent(founder, { path, content: withArguments(unit, init, [...args, TOKEN_FLAG]) }, deadline);
+            await putContent(
+                bootstrapNode,
+                { path, content: withArguments(unit, init, [...args, TOKEN_FLAG]) },
+                deadline,
+            );
         }
         await target.service("reread", "controller", deadline);
     },
@@ -141,13 +145,13 @@ export const sealService = stage(
 export const spendTicket = stage(
     "recording the new cluster",
     COMMAND_SECONDS,
-    async (founder: Founder, clusterId: string, deadline: Deadline) => {
+    async (bootstrapNode: BootstrapNode, clusterId: string, deadline: Deadline) => {
         await markHost(
-            { ...founder, cluster: { ...founder.cluster, helperFacts: { clusterId } } },
-            recordOf(founder),
+            { ...bootstrapNode, cluster: { ...bootstrapNode.cluster, helperFacts: { clusterId } } },
+            recordOf(bootstrapNode),
             deadline,
         );
-        founder.log.line(
+        bootstrapNode.log.line(
             `created the cluster. Set \`cluster: { id: "${clusterId}" }\` so that this program never creates another, even if its state is lost`,
             "quiet",
         );
@@ -155,6 +159,6 @@ export const spendTicket = stage(
     { startsWithoutEngine: true },
 );
 
-function recordOf({ token, inputs, nodeName }: Founder): OperationRecord {
+function recordOf({ token, inputs, nodeName }: BootstrapNode): OperationRecord {
     return { id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
 }

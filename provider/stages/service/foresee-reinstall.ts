@@ -23,7 +23,7 @@ export const compareSettings = stage(
 );
 
 /** Runs `compareSettings`, then validates the plan against the host's current files and k0s binary. */
-export const foreseeReinstall = action(async (operation: HostOperation, before: KnownSettings) => {
+export const dryRunReinstall = action(async (operation: HostOperation, before: KnownSettings) => {
     const plan = await compareSettings(operation, before);
     if (plan?.config !== undefined) await requireFiles(operation, plan.config, commandDeadline());
     if (plan !== undefined) await tryReinstall(operation, plan, commandDeadline());

@@ -57,7 +57,7 @@ async function retireWithRetries(operation: HostOperation, tokenId: string, dead
         host: operation.cluster.helper.address,
         deadline,
         isUninterruptible: true,
-        look: async () => {
+        poll: async () => {
             try {
                 await retireJoinToken(operation, tokenId, deadline);
                 return { done: true };

@@ -3,7 +3,7 @@ import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
 import type { Machine } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
-import { putOn } from "../record-operation";
+import { createdOn } from "../record-operation";
 import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeEnvironment } from "./environment";
@@ -92,7 +92,7 @@ function leftBehind(paths: readonly string[]): Outcome {
 /** Removes the files that pulumi-mke created, then the marker that lists them (safety.md 15). */
 async function removeManagedFiles(machine: Machine, deadline: Deadline): Promise<readonly string[]> {
     const { target, progress } = machine;
-    const put = putOn(machine);
+    const put = createdOn(machine);
     let left: readonly string[] = [];
     if (put !== undefined) {
         await unlabelSelinux(machine, deadline);

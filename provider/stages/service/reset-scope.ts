@@ -6,7 +6,7 @@ import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError, MkeError, RefusedError } from "../../basics/errors";
-import { tellingProgress } from "../../basics/progress";
+import { withProgressLog } from "../../basics/progress";
 import { foreignContent } from "../../decide/host/directories";
 import { classifyFiles } from "../../decide/host/reset-files";
 import { markerOf } from "../../decide/state/identity";
@@ -15,7 +15,7 @@ import { flagValue } from "../../model/flags";
 import { PRESERVE_DIRECTORY } from "../../model/own-entries";
 import { fileReferences } from "../files/referred-files";
 import type { Machine } from "../operation";
-import { putOn } from "../record-operation";
+import { createdOn } from "../record-operation";
 
 const CHECKING = "checking the directories";
 
@@ -23,7 +23,7 @@ const CHECKING = "checking the directories";
 export async function resetScope(machine: Machine, deadline: Deadline): Promise<DirsToEmpty> {
     const { inputs, hostFacts, progress, kind, isLastController = false } = machine;
     const { dataDir, kubeletRootDir } = inputs;
-    const { files = [], directories = [] } = putOn(machine) ?? {};
+    const { files = [], directories = [] } = createdOn(machine) ?? {};
     const args = unitOf(hostFacts)?.args ?? inputs.installFlags;
     const record = progress.marked?.record ?? markerOf(hostFacts)?.operation;
     const configPath = flagValue(args, "--config", "-c") ?? CONFIG_PATH;
@@ -66,7 +66,7 @@ async function configuredFiles(
 export async function requireResettable(machine: Machine): Promise<void> {
     const { target, inputs, log } = machine;
     const deadline = Deadline.afterSeconds(inputs.timeouts.reset, "timeouts.reset");
-    const report = await tellingProgress(log, CHECKING, deadline, async () =>
+    const report = await withProgressLog(log, CHECKING, deadline, async () =>
         target.checkReset(await resetScope(machine, deadline), deadline),
     );
     refuseIfBlocked(machine, CHECKING, report);

@@ -30,7 +30,7 @@ export const waitForService = stage(
  * Like `waitForService`, but continues even if the Pulumi engine has exited, for a restart whose outcome must be
  * observed.
  */
-export const seeServiceUp = stage(
+export const waitForRestartedService = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
     (operation: HostOperation, deadline: Deadline) => untilResponding(operation, { isUninterruptible: true }, deadline),
@@ -49,7 +49,7 @@ async function untilResponding(
         stage: STAGE,
         deadline,
         ...options,
-        look: async () => {
+        poll: async () => {
             const { status } = await target.probe(paths, deadline);
             if (status.state !== "answers") {
                 await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);

@@ -55,7 +55,7 @@ export const waitForImport = milestone(
         return waitFor({
             ...{ stage: IMPORTING, host: target.address, deadline, interval: 1000 },
             advice: "Search k0s's log on the host for `OCI bundle`. Each file in the images directory must be an image archive; `touch` one to import it again.",
-            look: async () => {
+            poll: async () => {
                 const { imported } = await target.material.images(binary, bundles, deadline);
                 const missing = bundles.filter((path) => !imported.includes(path));
                 return missing.length === 0

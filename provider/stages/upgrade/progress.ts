@@ -65,7 +65,7 @@ export const verifyVersion = stage(
             stage: VERIFYING,
             host: operation.target.address,
             deadline,
-            look: async () => {
+            poll: async () => {
                 const seen = await outdatedPart(operation, upgrade, deadline);
                 return seen === undefined ? { done: upgrade.to } : { seen };
             },

@@ -1,5 +1,5 @@
 /** Keeps a drain from evicting all replicas of a workload at once, as it would without a disruption budget. */
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { lastServingPod, readyPods, sharesClaim, shortfallOf, withSettledPods } from "../../decide/workloads/recovery";
 import { type DrainNote, type ObservedWorkload, workloadName } from "../../model/workloads";
@@ -52,7 +52,7 @@ export const moveReplicas = stage(
             return last !== undefined;
         };
         let atRisk = note.workloads;
-        const look = async (): Promise<Look<Outcome>> => {
+        const poll = async (): Promise<PollResult<Outcome>> => {
             const moving: ObservedWorkload[] = [];
             for (const workload of await reader.observe(atRisk)) if (await move(workload)) moving.push(workload);
             atRisk = moving;
@@ -67,7 +67,7 @@ export const moveReplicas = stage(
             host: nodeName,
             deadline,
             interval: 1000,
-            look,
+            poll,
             topic: "workloads",
             advice: recoveryAdvice(operation),
             isReversible: handover?.isServing === true,

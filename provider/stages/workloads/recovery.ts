@@ -2,7 +2,7 @@
  * Before a drain, saves a "note" in the cluster: the Node's workloads and their Ready counts. Afterwards, waits until
  * the workloads are back at those counts (safety.md 38).
  */
-import { type Deadline, type Look, waitFor } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { counted, shortList } from "../../basics/text";
 import { finalRule, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/outcomes";
 import {
@@ -174,7 +174,7 @@ const waitForWorkloads = milestone(
             shortfalls.filter((one) => !isDeferred(one)).map(({ what }) => redactedLine(what, inputs));
         let awaited = note.workloads;
         let last = { causes: "", since: 0 };
-        const look = async (): Promise<Look<readonly Shortfall[]>> => {
+        const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
             const shortfalls = (await reader.observe(awaited)).flatMap(
                 (one) => shortfallOf(withSettledPods(one, cluster.kube.now()), drained) ?? [],
             );
@@ -186,7 +186,7 @@ const waitForWorkloads = milestone(
             return { seen: shortList(describe(shortfalls), undefined, "; ") };
         };
         const shortfalls = await waitFor({
-            ...{ stage: WAITING, host: nodeName, deadline, look, interval: 1000, maxInterval: 5000 },
+            ...{ stage: WAITING, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },
             topic: "workloads",
             advice: recoveryAdvice(operation),
             // Only the wait right after a removal's drain postpones workloads, and the removal can still be undone

@@ -151,7 +151,7 @@ describe("a real etcd of three members", () => {
         await waitFor({
             stage: "test",
             deadline: Deadline.afterSeconds(60),
-            look: async () => {
+            poll: async () => {
                 const now = (await seen.status()).leaderId;
                 return now === follower.id ? { done: true } : { seen: String(now) };
             },
@@ -188,7 +188,7 @@ describe("a real etcd of three members", () => {
         await waitFor({
             stage: "test",
             deadline: Deadline.afterSeconds(60),
-            look: async () => ({ done: (await hung.status()).version }),
+            poll: async () => ({ done: (await hung.status()).version }),
         });
     });
 
@@ -203,7 +203,7 @@ describe("a real etcd of three members", () => {
         const done = await waitFor({
             stage: "test",
             deadline: Deadline.afterSeconds(90),
-            look: async () => ({ done: await removing() }),
+            poll: async () => ({ done: await removing() }),
         });
         assert.equal(done, "removed");
         assert.equal(await removing(), "not-found");

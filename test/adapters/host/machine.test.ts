@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { MachineGuard, machineOf } from "../../../provider/adapters/host/machine";
-import { onlyLooks, PROGRAM_NAMES, type ProgramValues } from "../../../provider/adapters/host/program";
+import { isReadOnlyScript, PROGRAM_NAMES, type ProgramValues } from "../../../provider/adapters/host/program";
 import type { RootShell } from "../../../provider/adapters/host/root-shell";
 import { UnboundSshHost } from "../../../provider/adapters/host/ssh-host";
 import type { SshEndpoint } from "../../../provider/adapters/ssh/endpoint";
@@ -158,7 +158,7 @@ describe("the guard of an operation", () => {
     });
 
     it("is sent with every script that is not read-only", () => {
-        assert.deepEqual(PROGRAM_NAMES.filter(onlyLooks), [
+        assert.deepEqual(PROGRAM_NAMES.filter(isReadOnlyScript), [
             "probe",
             "read-files",
             "exists",

@@ -113,7 +113,7 @@ describeReal("the evictions", (real) => {
                 return waitFor<Eviction>({
                     stage: "evicting",
                     deadline: Deadline.afterSeconds(60),
-                    look: async () => {
+                    poll: async () => {
                         const answer = await kube.evict(pod, undefined);
                         return typeof answer === "string" ? { seen: answer } : { done: answer };
                     },

@@ -39,7 +39,7 @@ describeReal("@long node removal, with the objects", (real) => {
         const eviction = await waitFor({
             stage: "evicting",
             deadline: Deadline.afterSeconds(20),
-            look: async () => {
+            poll: async () => {
                 const result = await kube.evict(job, undefined);
                 return result === "accepted" ? { seen: result } : { done: result };
             },

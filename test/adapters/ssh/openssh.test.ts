@@ -122,8 +122,8 @@ describe("connection.openSsh with a real sshd", () => {
     it("connects through a ProxyCommand and ends its process afterwards", async () => {
         assert.equal(await logIn([`ProxyCommand sh -c "exec ${config.relay} %h '%p'"`]), usualKey());
         const entry = `/proc/${readFileSync(config.path("relay.cjs.pid"), "utf8")}`;
-        const look = () => Promise.resolve(existsSync(entry) ? { seen: "still running" } : { done: true });
-        await waitFor({ stage: "waiting for the proxy to exit", deadline: soon(), look });
+        const poll = () => Promise.resolve(existsSync(entry) ? { seen: "still running" } : { done: true });
+        await waitFor({ stage: "waiting for the proxy to exit", deadline: soon(), poll });
     });
 
     it("reports the output of a failed ProxyCommand, but not its command line", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../../../provider/decide/host/names";
-import { awayIn, mostAway } from "../../../provider/decide/state/pool";
+import { unavailableIn, unavailableLimitFor } from "../../../provider/decide/state/pool";
 import type { NodeObject } from "../../../provider/model/cluster";
 import { node } from "../build";
 
@@ -22,12 +22,12 @@ describe("a pool of workers", () => {
             node("w5", { ready: false }),
             node("w6", { ready: false, annotations: { [POOL_ANNOTATION]: "db" } }),
         ];
-        assert.deepEqual(awayIn("web", nodes), ["w2", "w3"]);
+        assert.deepEqual(unavailableIn("web", nodes), ["w2", "w3"]);
     });
 
     it("does not limit a node that is already unavailable", () => {
         const nodes = [member("w1"), member("w2", { ready: false }), member("w3", CORDONED)];
-        const most = (name: string): number => mostAway({ name: "web", maxUnavailable: 1 }, name, nodes);
+        const most = (name: string): number => unavailableLimitFor({ name: "web", maxUnavailable: 1 }, name, nodes);
         assert.deepEqual(["w1", "w2", "w3", "gone"].map(most), [1, Infinity, Infinity, Infinity]);
     });
 
@@ -41,7 +41,10 @@ describe("a pool of workers", () => {
         it(`of ${size} allows ${most} unavailable with ${part}`, () => {
             // The first one is not marked yet.
             const nodes = Array.from({ length: size }, (_, i) => (i === 0 ? node("w0") : member(`w${i}`)));
-            assert.equal(mostAway({ name: "web", maxUnavailable: part }, "w0", [...nodes, node("other")]), most);
+            assert.equal(
+                unavailableLimitFor({ name: "web", maxUnavailable: part }, "w0", [...nodes, node("other")]),
+                most,
+            );
         });
     }
 });

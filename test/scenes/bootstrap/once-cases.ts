@@ -202,13 +202,13 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         title: "does not start a first controller that has lost its etcd data",
         async play(site) {
             await site.up(ONE);
-            const founder = site.sim.find("c1");
-            founder.powerOff();
-            founder.files.removeTree("/var/lib/k0s/etcd");
-            founder.powerOn();
+            const bootstrapNode = site.sim.find("c1");
+            bootstrapNode.powerOff();
+            bootstrapNode.files.removeTree("/var/lib/k0s/etcd");
+            bootstrapNode.powerOn();
             await site.wait();
             assert.equal(site.founded, 1);
-            assert.match(founder.units.installed?.journal.join("\n") ?? "", /token/);
+            assert.match(bootstrapNode.units.installed?.journal.join("\n") ?? "", /token/);
         },
     },
 ];

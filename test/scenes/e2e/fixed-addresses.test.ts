@@ -47,7 +47,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
         const before = identities(scene);
         const seen = watch(scene);
         assert.deepEqual(await up(scene, GUIDE, "new"), { same: 1, replace: 6 });
-        assert.deepEqual(seen, { voters: [2, 3, 2, 3, 2, 3], mostAway: 1 });
+        assert.deepEqual(seen, { voters: [2, 3, 2, 3, 2, 3], unavailableLimitFor: 1 });
         assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
         assert.deepEqual(
             cloud.ended,
@@ -64,7 +64,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
         const scene = await settled(COMPONENT);
         const seen = watch(scene);
         assert.deepEqual(await up(scene, COMPONENT, "new"), { same: 2, replace: 6 });
-        assert.deepEqual(seen, { voters: [2, 3, 2, 3, 2, 3], mostAway: 1 });
+        assert.deepEqual(seen, { voters: [2, 3, 2, 3, 2, 3], unavailableLimitFor: 1 });
         assert.deepEqual(
             cloud.ended,
             NAMES.map((name) => ({ name, left: [] })),
@@ -85,7 +85,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
             (error: unknown) => String(error),
         );
         if (refusal !== undefined) assert.match(refusal, /fewer than cluster\.minControllers \(2\)/);
-        assert.equal(seen.mostAway, 1);
+        assert.equal(seen.unavailableLimitFor, 1);
         // It may be the last of the chain that is away, and the first one may not go before it is back.
         await up(scene, chained, "old");
         assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
@@ -94,7 +94,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
         assert.equal(sim.members().length, 2);
         cloud.isFull = false;
         await up(scene, chained, "new");
-        assert.equal(seen.mostAway, 1);
+        assert.equal(seen.unavailableLimitFor, 1);
         assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
         assert.deepEqual(
             cloud.ended.flatMap(({ left }) => left),
@@ -113,7 +113,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
         assert.deepEqual(cloud.ended, []);
         await up(scene, cascade, "old");
         assert.deepEqual(scene.sim.memberNames(), [...NAMES]);
-        assert.equal(seen.mostAway, 1);
+        assert.equal(seen.unavailableLimitFor, 1);
     });
 });
 
@@ -155,15 +155,15 @@ function identities({ sim }: Scene): (string | undefined)[][] {
 }
 
 /** From now on: how many voters there are after each change, and how many machines were without k0s at once at most. */
-function watch({ sim }: Scene): { readonly voters: number[]; mostAway: number } {
-    const seen = { voters: [] as number[], mostAway: 0 };
+function watch({ sim }: Scene): { readonly voters: number[]; unavailableLimitFor: number } {
+    const seen = { voters: [] as number[], unavailableLimitFor: 0 };
     let last = sim.cluster.etcd.voters.length;
     sim.onEvent(() => {
         const { length } = sim.cluster.etcd.voters;
         if (length !== last) seen.voters.push(length);
         last = length;
         const away = NAMES.filter((name) => sim.find(name).units.installed?.active !== "active");
-        seen.mostAway = Math.max(seen.mostAway, away.length);
+        seen.unavailableLimitFor = Math.max(seen.unavailableLimitFor, away.length);
     });
     return seen;
 }

@@ -23,7 +23,7 @@ describeEngine("controllers removed from the program", (start) => {
             assert.deepEqual(seen.voters, count === 2 ? [4, 3] : [left.length]);
             assert.ok(!seen.elections, "etcd was without a leader");
             assert.deepEqual(scene.sim.memberNames(), left);
-            for (const name of gone) assert.deepEqual(tracesOf(scene, name), []);
+            for (const name of gone) assert.deepEqual(findNodeAndMember(scene, name), []);
             assert.deepEqual((await scene.engine.up(controllers(scene, left, list))).changes, {
                 same: left.length + 1,
             });
@@ -38,7 +38,7 @@ describeEngine("controllers removed from the program", (start) => {
         await scene.engine.up(controllers(scene, ["c4", "c2", "c3"]));
         assert.deepEqual(seen, { voters: [4, 3], elections: false });
         assert.deepEqual(scene.sim.memberNames(), ["c2", "c3", "c4"]);
-        assert.deepEqual(tracesOf(scene, "c1"), []);
+        assert.deepEqual(findNodeAndMember(scene, "c1"), []);
         assert.deepEqual((await scene.engine.up(controllers(scene, ["c4", "c2", "c3"]))).changes, { same: 4 });
     });
 
@@ -60,7 +60,7 @@ describeEngine("controllers removed from the program", (start) => {
         await backAgain(scene);
         await engine.up(controllers(scene, ["c1", "c2"], all));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
-        assert.deepEqual(tracesOf(scene, "c3"), []);
+        assert.deepEqual(findNodeAndMember(scene, "c3"), []);
     });
 });
 
@@ -76,7 +76,7 @@ describeEngine("a controller's own list of controllers", (start) => {
         const scene = await onlyOne(["c3", "c2"]);
         await scene.engine.up(controllers(scene, []));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
-        assert.deepEqual(tracesOf(scene, "c3"), []);
+        assert.deepEqual(findNodeAndMember(scene, "c3"), []);
     });
 
     it("may name another that nobody can log in to: those that the cluster names help @long", async () => {
@@ -84,7 +84,7 @@ describeEngine("a controller's own list of controllers", (start) => {
         scene.sim.find("c2").firewall({ port: 22 });
         await scene.engine.up(controllers(scene, []));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
-        assert.deepEqual(tracesOf(scene, "c3"), []);
+        assert.deepEqual(findNodeAndMember(scene, "c3"), []);
     });
 
     it("may name another that is down, which stops the removal all the same while its member is not healthy @long", async () => {
@@ -175,7 +175,7 @@ function watch({ sim }: Scene): { readonly voters: number[]; elections: boolean 
 }
 
 /** What is left of a node in its cluster and on its machine. */
-function tracesOf({ sim }: Scene, name: string): string[] {
+function findNodeAndMember({ sim }: Scene, name: string): string[] {
     const { store } = sim.cluster;
     const objects = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes].filter(
         (resource) => store.get(resource, name) !== undefined,

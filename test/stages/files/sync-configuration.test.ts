@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import type { PutOnHost } from "../../../provider/model/host";
+import type { CreatedOnHost } from "../../../provider/model/host";
 import type { CopyPlan } from "../../../provider/stages/files/copy-files";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { setFileOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
@@ -43,7 +43,7 @@ const refused = (given: Scene, text: RegExp): Promise<void> =>
     });
 
 /** The host as an interrupted run of ours has left it. */
-const marked = (put: Partial<PutOnHost>): SceneOptions => {
+const marked = (put: Partial<CreatedOnHost>): SceneOptions => {
     const machineId = blankHost("c3").machineId;
     const identity = { owner: "o", token: TOKEN, role: "controller", nodeName: "c3", clusterId: CLUSTER_ID } as const;
     const all = { files: [], directories: [], selinux: [], units: [], ...put };

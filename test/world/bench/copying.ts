@@ -8,7 +8,7 @@ import type { Host } from "../../../provider/adapters/host";
 import { machineOf } from "../../../provider/adapters/host/machine";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
-import { copyLent } from "../../../provider/cluster/lent-file";
+import { copyFromHelper } from "../../../provider/cluster/lent-file";
 import { whyNot } from "../support/real-parts";
 import { TestSshd } from "../support/sshd";
 import type { Figure } from "./table";
@@ -86,7 +86,7 @@ async function boundHost(address: string, sshd: TestSshd): Promise<Host> {
 
 function copy(helper: Host, source: string, target: Host, folder: string): Promise<void> {
     const deadline = Deadline.afterSeconds(600);
-    return copyLent(helper, source, { stage: "copying", deadline }, ({ content, size, sha256 = "" }) =>
+    return copyFromHelper(helper, source, { stage: "copying", deadline }, ({ content, size, sha256 = "" }) =>
         target.putExecutable(join(folder, target.address, "k0s"), content, { size, sha256 }, deadline),
     );
 }

@@ -7,7 +7,7 @@ import { encodeProgram, decodeResult } from "../../../provider/adapters/host/pro
 import { connectKube } from "../../../provider/adapters/kube/client";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import type { Host, HostView } from "../../../provider/adapters/host";
-import { Deadline, type Look, waitFor } from "../../../provider/basics/deadline";
+import { Deadline, type PollResult, waitFor } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
 
@@ -149,8 +149,8 @@ describe("a simulated host over SSH", () => {
         sim.find("n1").powerOff();
         await assert.rejects(n1.exists("/", Deadline.after(500)), { name: /^(Connection|Timeout)Error$/ });
         sim.find("n1").powerOn();
-        const look = async (): Promise<Look<boolean>> => ({ done: await n1.exists("/", soon()) });
-        assert.equal(await waitFor({ stage: "waiting for n1", deadline: soon(), look }), true);
+        const poll = async (): Promise<PollResult<boolean>> => ({ done: await n1.exists("/", soon()) });
+        assert.equal(await waitFor({ stage: "waiting for n1", deadline: soon(), poll }), true);
     });
 
     it("records each program by host, and fails loudly on one it does not know", async () => {
